@@ -19,8 +19,9 @@ from timers import GENEROUS_SECONDS
 from virtual_time import in_virtual_time
 from waiting import block_until, until
 
-from wetware.sandbox import interpreter, step_runner
+from wetware.sandbox import step_runner
 from wetware.sandbox.run import with_default_limits
+from wetware.sandbox.session import launcher
 from wetware.wasm.helper_process import start_helper
 from wetware.wasm.loading.compile_child import REQUEST_HEADER
 
@@ -177,12 +178,12 @@ def test_node_is_shared_until_a_test_fails_or_leaves_something_behind(tmp_path):
 
 
 def test_fixture_restores_the_real_timers(real_timers):
-    assert with_default_limits(None).deadline == interpreter.DEFAULT_DEADLINE_SECONDS == 30
+    assert with_default_limits(None).deadline == launcher.DEFAULT_DEADLINE_SECONDS == 30
     assert step_runner.INTERRUPT_GRACE_SECONDS == 1
 
 
 def test_timers_are_generous_by_default(generous_timers):
-    assert with_default_limits(None).deadline == interpreter.DEFAULT_DEADLINE_SECONDS > 30
+    assert with_default_limits(None).deadline == launcher.DEFAULT_DEADLINE_SECONDS > 30
     assert [name for name, real in generous_timers.items() if real >= GENEROUS_SECONDS[name]] == []
 
 

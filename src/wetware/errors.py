@@ -31,6 +31,7 @@ __all__ = [
     "NotRunnableError",
     "OutcomeUnknownError",
     "RemoteError",
+    "SandboxBusyError",
     "WetwareError",
 ]
 
@@ -73,6 +74,13 @@ class NotRunnableError(LocalError):
 
 class RemoteError(WetwareError):
     """A peer or a guest violated the protocol, or reported a failure of its own."""
+
+
+class SandboxBusyError(RemoteError):
+    """The sandbox runs code, a command, a subprocess or a thread, which a saved state cannot hold."""
+
+    error_code = "sandbox-busy"
+    PREFIX = "cannot save, pause or fork a busy sandbox: "
 
 
 class LimitError(WetwareError):

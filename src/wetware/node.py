@@ -490,7 +490,7 @@ class Node(WorkMethods):
                 forever.
             **spec: the interpreter's arguments, grants and limits: see `InterpreterSpec`.
         """
-        from wetware.sandbox.named_interpreter import interpreter
+        from wetware.sandbox.interpreter import interpreter
 
         return interpreter(self, idle, spec, start, keep, expires)
 

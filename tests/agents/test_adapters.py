@@ -30,7 +30,7 @@ def price(item: str) -> float:
 )
 async def test_session_survives_a_step_that_exceeds_its_limit(adapter, limit, source, named):
     no_deadline = mock.patch(
-        "wetware.sandbox.step_runner.timeout_excluding_approval_waits",
+        "wetware.sandbox.step_meter.StepMeter.time_limit",
         side_effect=lambda *_: asyncio.timeout(None),
     )
     async with adapter(step_limits=limit) as agent:

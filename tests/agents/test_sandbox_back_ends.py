@@ -82,7 +82,6 @@ def test_model_cannot_extend_the_deadline_of_a_deepagents_command():
 
 async def test_inspect_command_that_times_out_keeps_its_output(monkeypatch):
     from wetware.agents.inspect_ai import WetwareSandboxEnvironment
-    from wetware.sandbox import commands
 
     sandbox = (await WetwareSandboxEnvironment.sample_init("task", None, {}))["default"]
     limit = asyncio.Timeout(None)  # it expires when the command has printed
@@ -90,7 +89,7 @@ async def test_inspect_command_that_times_out_keeps_its_output(monkeypatch):
     def timeout(seconds, _granted):
         return limit if seconds == 7 else asyncio.timeout(None)
 
-    monkeypatch.setattr(commands, "timeout_excluding_approval_waits", timeout)
+    monkeypatch.setattr("wetware.sandbox.step_meter.StepMeter.time_limit", timeout)
     running = asyncio.create_task(
         sandbox.exec(["bash", "-c", "echo partial; touch /f; sleep 1000"], timeout=7)
     )

@@ -12,6 +12,7 @@ from decimal import Decimal
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import OTHER_MODE_NIGHTLY, SHARED_TOO
+from session_parts import steps_of
 
 from wetware import Node
 from wetware.agents import tools as tools_module
@@ -76,7 +77,7 @@ async def test_interrupt_cancels_an_async_tool_and_keeps_the_session(node, befor
     async with interpreter(node, {"wait": wait, "size": len}) as python:
         await python.run("")
         with monkeypatch.context() as patch:
-            patch.setattr(python, "_time_limit", lambda _: limit)
+            patch.setattr(steps_of(python).meter, "time_limit", lambda *_: limit)
             assert not (await python.run(before + "x = wait()")).ok
         assert await asyncio.to_thread(cancelled.wait, 30)
         assert (await python.run("size('ab')")).value == 2

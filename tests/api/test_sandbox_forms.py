@@ -122,8 +122,7 @@ def test_loss_between_requests_fails_one_file_operation(sandbox, cluster):
 
 
 def test_busy_sandbox_is_paused_only_by_force(sandbox, monkeypatch):
-    for module in "api.backends", "kept.node.awake":
-        monkeypatch.setattr(f"wetware.{module}.BUSY_WAIT_SECONDS", 0.2)
+    monkeypatch.setattr("wetware.sandbox.session.requests.BUSY_WAIT_SECONDS", 0.2)
     started = threading.Event()
     with sandbox() as box, ThreadPoolExecutor() as pool:
         source = "import time; x = 1; print(); time.sleep(900)"
@@ -132,8 +131,7 @@ def test_busy_sandbox_is_paused_only_by_force(sandbox, monkeypatch):
         for method in box.pause, box.fork:
             with pytest.raises(SandboxBusyError):
                 method()
-        monkeypatch.setattr("wetware.kept.node.awake.BUSY_WAIT_SECONDS", 60)
-        monkeypatch.setattr("wetware.api.backends.BUSY_WAIT_SECONDS", 60)
+        monkeypatch.setattr("wetware.sandbox.session.requests.BUSY_WAIT_SECONDS", 60)
         box.pause(force=True)
         with pytest.raises(BrokenError, match="interrupted"):
             running.result()

@@ -190,7 +190,7 @@ async def test_loss_during_a_transfer_is_reported_once(gateway, monkeypatch):
         if mishap and offset:
             how, mishap = mishap, ""
             [holder] = awake.values()
-            await holder._end_with_files("its node was lost")
+            await holder.owner.end_with_files("its node was lost")
             if how == "in flight":
                 raise BrokenError("lost")
         return await call(self, operation, path, offset, *args, **options)

@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 from isolated_node import ON_BOTH_NODES
+from session_parts import steps_of
 
 from wetware import Cluster, Membrane, Node, connect, leash
 from wetware.base import plain_data, plain_steps, steps
@@ -18,7 +19,7 @@ from wetware.base.steps import finish, in_steps
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.host.direct_calls import DirectCalls
-from wetware.sandbox import session_streams, step_runner
+from wetware.sandbox import session_streams, step_meter, step_runner
 from wetware.sandbox.replies import encode_inputs, encode_request
 from wetware.spawn import host_objects
 from wetware.spawn.host_objects import exported
@@ -306,14 +307,14 @@ async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_s
 
     async def late(*arguments):
         timeouts[-1].reschedule(0)
-        while not session._streams.errors:  # the rest of the reply
+        while not steps_of(session).streams.errors:  # the rest of the reply
             await asyncio.sleep(0.01)
-            session._streams._read_available()
+            steps_of(session).streams._read_available()
         return await in_steps(*arguments)
 
     timeouts = []
     async with Node() as node, node.interpreter() as session:
-        monkeypatch.setattr(step_runner, "timeout_excluding_approval_waits", timeout)
+        monkeypatch.setattr(step_meter, "timeout_excluding_approval_waits", timeout)
         monkeypatch.setattr(step_runner, "INTERRUPT_GRACE_SECONDS", 0)
         monkeypatch.setattr(session_streams, "in_steps", late)
         result = await session.run("open('a', 'w').write('x'); rows = [[1]] * 50_000; rows")

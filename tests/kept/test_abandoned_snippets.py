@@ -22,7 +22,7 @@ async def test_snippet_after_a_clients_timeout_runs_in_the_next_interpreter(tmp_
         await box.save()
         (awake,) = cluster.kept[0].keeper().awake.values()
         running = asyncio.create_task(box.run(STUCK))
-        while await awake.python.snapshot_files() is None:  # noqa: ASYNC110 - there is no event for it
+        while await awake.owner.changed_files() is None:  # noqa: ASYNC110 - there is no event for it
             await asyncio.sleep(0.01)
         running.cancel()
         await asyncio.wait([running])
@@ -37,8 +37,8 @@ async def test_file_request_whose_interpreter_ends_is_told_to_retry(tmp_path, mo
         (awake,) = cluster.kept[0].keeper().awake.values()
 
         async def end_process(_known):
-            awake.python.process().kill()
-            await awake.python.process().monitor()
+            awake.place.process.kill()
+            await awake.place.process.monitor()
 
         monkeypatch.setattr(awake, "report_loss", end_process)
         with pytest.raises(BrokenError, match="send it again"):

@@ -9,15 +9,13 @@ from virtual_time import in_virtual_time
 
 from wetware import Node
 from wetware.kept.node.claim_guard import ClaimGuard
-from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 
 
 def guard_with_unconfirmed_lease(process=None):
     """Return a guard whose claim is still in the key-value store, and its lease."""
     lease = SimpleNamespace(take=AsyncMock(), is_confirmed=False)
     ledger = SimpleNamespace(check=AsyncMock(return_value=Mock(record=Mock(paused=False))))
-    life = Lifecycle(Saving.CHECKPOINTS, 30.0, 0.0)
-    return ClaimGuard(ledger, lease, Mock(), life, lambda: process, AsyncMock(), Mock()), lease
+    return ClaimGuard(ledger, lease, Mock(), lambda: process, AsyncMock(), Mock()), lease
 
 
 @in_virtual_time
@@ -28,6 +26,24 @@ async def test_sandbox_stays_frozen_until_its_lease_is_confirmed():
     assert not guard.thawed.is_set()
     lease.is_confirmed = True
     await asyncio.wait_for(guard.thawed.wait(), 5)
+
+
+@in_virtual_time
+async def test_answer_from_before_a_doubt_does_not_thaw_it_and_none_does_after_a_lost_claim():
+    guard, lease = guard_with_unconfirmed_lease()
+    lease.is_confirmed = True
+    lease.take = lambda: asyncio.sleep(10)
+    guard.freeze()
+    await asyncio.sleep(5)
+    guard.freeze()
+    await asyncio.sleep(10)
+    assert not guard.is_certain
+    await asyncio.sleep(10)
+    assert guard.is_certain
+    guard.close()
+    guard.check()
+    await asyncio.sleep(60)
+    assert not guard.is_certain
 
 
 async def test_spawned_descendants_freeze_and_thaw_with_the_sandbox():

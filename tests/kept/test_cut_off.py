@@ -6,6 +6,7 @@ import contextlib
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import expire_leases, kept_cluster, new_sandbox, sandboxes_of
+from session_parts import steps_of
 from tenant_cluster import TENANT
 from waiting import until
 
@@ -92,9 +93,9 @@ async def test_stop_saves_the_files_of_a_named_session_that_does_not_react(tmp_p
         first, second = [(await cluster.login("ada", number)).node for number in range(2)]
         async with first.interpreter(keep="s") as python:
             await python.files.write("f", "new")
-            await python._process.pause(force=True)
+            await steps_of(python).process.pause(force=True)
             # A time slice that has just begun could still answer the stopping node.
-            await until(lambda: cluster.nodes[0].find(python._process.pid).fiber.state != "running")
+            await until(lambda: cluster.nodes[0].find(steps_of(python).process.pid).fiber.state != "running")
             await cluster.kept[0].finish_work(0)
             assert "only its files" in cluster.kept[0].unsaved_at_stop[0]
             await until(lambda: not python.alive)
@@ -139,7 +140,7 @@ async def test_lost_claim_ends_a_save_that_waits_for_the_frozen_process(tmp_path
         async with awake.lock:  # as a forced save, which waits to interrupt a snippet
             async with cut_off(cluster):
                 await (await sandboxes_of(cluster, number=1))[box.id].kill()
-            await awake.python.thawed.wait()
+            await awake.place.guard.thawed.wait()
         await until(lambda: awake.has_ended)
 
 
@@ -161,7 +162,7 @@ async def test_named_session_refuses_the_process_of_another_account(tmp_path):
     async with kept_cluster(tmp_path, ada='grant = "all"', bob=TENANT) as cluster:
         ada, bob = [(await cluster.login(name)).node for name in ("ada", "bob")]
         async with ada.interpreter(keep="s") as own, bob.interpreter() as other:
-            mine, foreign = [await ada.find(each._process.pid) for each in (own, other)]
+            mine, foreign = [await ada.find(steps_of(each).process.pid) for each in (own, other)]
             await own._held.confirm(process=mine.capability, timeout=-1)
             with pytest.raises(WetwareError, match="a process of this account"):
                 await own._held.confirm(process=foreign.capability, timeout=-1)

@@ -14,6 +14,7 @@ from wetware.kept.client import KeptSandboxes
 from wetware.kept.node.keeper import Keeper
 from wetware.kept.node.ledger import FencedError, Ledger
 from wetware.kept.records import NoSandboxError
+from wetware.sandbox.files import Files
 
 pytestmark = PYTHON_GUESTS
 
@@ -80,7 +81,7 @@ async def test_node_that_has_lost_its_lease_gives_no_answer(tmp_path):
             await new.save()
         await new.run("x = 'new'")
         with contextlib.suppress(ClosedError):  # the node may end the process before this call returns
-            await stale.python.files.write("go", "")
+            await Files(stale.owner.running.connect).write("go", "")
         with pytest.raises(BrokenError, match="lease"):
             await running
         assert (await old.run("x")).value == "new"

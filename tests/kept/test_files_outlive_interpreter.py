@@ -94,11 +94,11 @@ async def test_kept_sandbox_keeps_its_files_through_a_kill_and_a_full_store(tmp_
         box = await new_sandbox(await sandboxes_of(cluster), "x = 1")
         await box.save()
         (awake,) = cluster.kept[0].keeper().awake.values()
-        assert await awake.python.snapshot_files() is None
+        assert await awake.owner.changed_files() is None
         running = asyncio.create_task(box.run("x = 2; open('a', 'w').close(); sum(range(10**12))"))
-        while await awake.python.snapshot_files() is None:  # noqa: ASYNC110 - there is no event for it
+        while await awake.owner.changed_files() is None:  # noqa: ASYNC110 - there is no event for it
             await asyncio.sleep(0.01)
-        awake.python.process().kill()
+        awake.place.process.kill()
         await running
         assert "with its files, and the variables" in box.notice
         await box.files.write("b", "2")
@@ -125,9 +125,9 @@ async def test_sandbox_behind_a_leash_counts_its_grace_in_its_own_time(tmp_path,
     ) as cluster:
         await (await sandboxes_of(cluster)).create()
         (awake,) = cluster.kept[0].keeper().awake.values()
-        assert awake.python._process is not awake.python.process()
+        assert awake.owner.running.steps.process is not awake.place.process
         monkeypatch.setattr(run_clock, "own_time_limit", clock := Mock())
-        assert awake.python._grace() is clock.return_value
+        assert awake.owner.running.steps.meter.grace(1) is clock.return_value
 
 
 @pytest.mark.usefixtures("real_timers")

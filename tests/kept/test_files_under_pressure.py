@@ -82,7 +82,7 @@ async def test_last_save_of_a_kept_sandbox_is_charged_or_dropped(tmp_path, isola
         cluster.templates[""] = {"isolation": isolation, "idle": "1h"}
         box = await new_sandbox(await sandboxes_of(cluster), f"{FILL}x = bytes(range(256)) * (64 << 10)")
         (awake,) = cluster.kept[0].keeper().awake.values()
-        memory, fiber = cluster.nodes[0].guests.executor.memory, awake.python.process().fiber
+        memory, fiber = cluster.nodes[0].guests.executor.memory, awake.place.process.fiber
         budget = fiber.budgets[0]
         for _ in range(3):
             await box.save()

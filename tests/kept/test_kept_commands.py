@@ -16,7 +16,7 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 
 async def test_command_can_be_attached_to_through_another_node(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.kept.node.awake.BUSY_WAIT_SECONDS", 0.01)
+    monkeypatch.setattr("wetware.sandbox.session.requests.BUSY_WAIT_SECONDS", 0.01)
     async with kept_cluster(tmp_path, 2) as cluster:
         box = await new_sandbox(await sandboxes_of(cluster), "pass", env={"WORD": "got"})
         far = (await sandboxes_of(cluster, number=1))[box.id]

@@ -14,6 +14,7 @@ from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import SandboxBusyError, StateLostError
+from wetware.sandbox.files import Files
 
 pytestmark = pytest.mark.slow
 
@@ -86,10 +87,10 @@ async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
         await box.save()
         running = await start_snippet(box, "x = 2; sum(range(10**12))")
         (awake,) = keeper.awake.values()
-        used = awake.python._spawner.process.cpu_and_memory
+        used = awake.place.process.cpu_and_memory
         await until(lambda start=used()[0]: used()[0] > start + 0.2)  # noqa: B008
         # A worker sends the changes of running code on a timer, which a busy machine delays.
-        while await awake.python.snapshot_files() is None:  # noqa: ASYNC110 - there is no event for it
+        while await awake.owner.changed_files() is None:  # noqa: ASYNC110 - there is no event for it
             await asyncio.sleep(0.05)
         assert await box.pause(force=True)
         with pytest.raises(BrokenError, match="because it was paused"):
@@ -107,7 +108,7 @@ async def test_files_of_a_busy_sandbox_survive_a_crash(sandbox, monkeypatch, bus
         (awake,) = keeper.awake.values()
         running = await start_snippet(box, "time.sleep(900)" if busy == "snippet" else CHILD)
         await box.files.write("/f", b"newer")
-        while await awake.python.snapshot_files():  # noqa: ASYNC110 - there is no event for it
+        while await awake.owner.changed_files():  # noqa: ASYNC110 - there is no event for it
             await asyncio.sleep(0.05)
         await awake.end()
         await asyncio.gather(running, return_exceptions=True)
@@ -124,19 +125,21 @@ async def test_files_that_change_between_requests_are_saved(sandbox, monkeypatch
         )
         await box.save()
         (awake,) = keeper.awake.values()
-        await awake.python.files.write("/f", b"new")  # without a request, as a task of its code does
+        await Files(awake.owner.running.connect).write(
+            "/f", b"new"
+        )  # without a request, as a task of its code does
         if end == "pause":
             await box.pause()
         else:
             async with asyncio.timeout(20):
-                while await awake.python.snapshot_files():  # noqa: ASYNC110 - there is no event for it
+                while await awake.owner.changed_files():  # noqa: ASYNC110 - there is no event for it
                     await asyncio.sleep(0.05)
             await awake.end()
         assert (await box.run(READ)).value == ["new", 1]
 
 
 async def test_write_that_a_forced_pause_overtakes_is_not_confirmed(sandbox, monkeypatch):
-    monkeypatch.setattr("wetware.kept.node.awake.BUSY_WAIT_SECONDS", 0)
+    monkeypatch.setattr("wetware.sandbox.session.requests.BUSY_WAIT_SECONDS", 0)
     async with sandbox() as (box, _, keeper):
         (awake,), captured, save = keeper.awake.values(), asyncio.Event(), keeper.ledger.save
 

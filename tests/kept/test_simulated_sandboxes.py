@@ -1,23 +1,26 @@
-"""A kept sandbox's lifecycle, saves and claim guard, with a fake process and store, in virtual time."""
+"""A kept sandbox's owner, place and claim guard, with a fake process and store, in virtual time."""
 
 import asyncio
 import contextlib
 import random
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
+from fake_interpreter import FakeInterpreter, saved_state
 from virtual_time import run
 
-from wetware.errors import BrokenError, ClosedError, WetwareError
-from wetware.kept.node import awake
+from wetware.errors import BrokenError, WetwareError
+from wetware.kept.node import awake, ledger_place
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.claim_guard import ClaimGuard
 from wetware.kept.node.ledger import Address, Claim, Entry, Record
-from wetware.kept.records import SandboxBusyError
-from wetware.process.reasons import Exited, Killed
-from wetware.sandbox.core.lifecycle import Lifecycle, Saving, State
+from wetware.process.reasons import Exited
 from wetware.sandbox.core.losses import Kept, LossKind, Receipt
+from wetware.sandbox.session import owner, requests
+from wetware.sandbox.session.launcher import Origin
+from wetware.sandbox.session.place import Then
 
 ADDRESS = Address("ada", "0" * 20)
 MAX_UNSAVED_SECONDS = 60
@@ -31,55 +34,6 @@ def now():
 OPEN_GATE = SimpleNamespace(check_open=lambda: None, turn=lambda *_: contextlib.nullcontext())
 
 
-class Process:
-    """Its files and its variables are each a counter."""
-
-    has_connections = has_thread = False
-    ended, snippets = None, 0
-
-    def __init__(self, world, start):
-        self.world, self.start, self.sleeps_after = world, start, world.idle
-        self.files, self.variables, self.saved_files = start.files, start.variables, world.saved.files
-        self.life, self._on_exit = Lifecycle(Saving.NEVER, 0.0, 0.0), []
-
-    alive = property(lambda self: self.ended is None)
-    losses = property(lambda self: self.life.losses.pending)
-    has_saved_variables = property(lambda self: self.start.has_memory)
-
-    def process(self):
-        return self
-
-    def on_exit(self, callback):
-        self._on_exit.append(callback)
-
-    def end(self, reason):
-        if self.alive:
-            self.ended = reason
-            for callback in self._on_exit:
-                asyncio.get_running_loop().call_soon(callback)
-
-    async def stop(self):
-        self.end(Killed())
-
-    async def snapshot(self, *, force=False):
-        if not self.alive:
-            raise ClosedError("it has ended")
-        self.has_thread &= not force
-        if self.has_thread:
-            raise SandboxBusyError("a thread runs")
-        snapshot = SimpleNamespace(files=self.files, variables=self.variables, has_memory=True)
-        await self.world.delay()
-        return snapshot
-
-    async def snapshot_files(self):
-        if self.files == self.saved_files:
-            return None
-        return SimpleNamespace(**{**vars(self.start), "files": self.files})
-
-    def mark_saved(self, snapshot):
-        self.start, self.saved_files = snapshot, snapshot.files
-
-
 class World:
     """One sandbox's store, its keeper, and its clients."""
 
@@ -87,16 +41,12 @@ class World:
         self.rng = rng = random.Random(seed)
         self.idle = rng.choice([0.5, 30, 600])
         self.sessions = SimpleNamespace(bucket=SimpleNamespace(problem="") if seed % 2 else None)
-        self.record, self.saved = Record(created=0.0), SimpleNamespace(files=0, variables=0, has_memory=False)
+        self.record, self.saved = Record(created=0.0), saved_state()
         self.lease = SimpleNamespace(take=self.delay, is_confirmed=True)
         self.lock, self.slots, self.tasks = asyncio.Lock(), asyncio.Semaphore(4), []
         self.box = self.guard = None
         self.is_full, self.healthy_since, self.refusals = False, 0.0, []
         self.writes, self.variables, self.crashes, self.told = [0.0], 0, 0, []
-
-    @property
-    def recorded_restarts(self):
-        return sum(each.kind is LossKind.RESTART for each in (*self.told, *self.record.losses.pending))
 
     async def delay(self):
         await asyncio.sleep(self.rng.choice([0, 0.01, 0.5]))
@@ -128,49 +78,52 @@ class World:
     def background(self, work):
         self.tasks.append(asyncio.create_task(work))
 
-    def wake(self, start):
-        claim, process = Claim(ADDRESS, 1), Process(self, start)
-        life, losses_before = Lifecycle(Saving.CHECKPOINTS, self.idle, now()), self.recorded_restarts
-        guard = ClaimGuard(self, self.lease, claim, life, lambda: None, None, lambda _: box.set_timer())
+    async def wake(self):
+        guard = ClaimGuard(
+            self, self.lease, Claim(ADDRESS, 1), lambda: None, None, lambda _: box.owner.set_timer()
+        )
+
+        async def launch(origin):
+            await self.delay()
+            process = FakeInterpreter(origin.start, self.delay)
+            return (process, origin.start), SimpleNamespace(idle=self.idle)
 
         def on_end():
-            assert not (process.alive and life.uses and not box._stopping), "it sleeps while it is in use"
+            process = box.place.process
+            assert process.ended or not box.life.uses, "it sleeps while it is in use"
             guard.close()
             self.box = None
-            if process.ended == Exited(3) and self.recorded_restarts == losses_before:
+            if process.ended == Exited(3) and not box.place.unsaved:
                 # It has gone to sleep before its end was handled.
                 assert (self.saved.variables, self.saved.files) == (process.variables, process.files)
                 self.crashes -= 1
 
-        async def restart(unstored, loss):
-            self.record = self.record.with_losses(loss)
-            await box.end()
-            self.wake(unstored).begin_use()
-            self.box.end_use()
-
-        box = self.box = AwakeSandbox(self, claim, process, life, self.lock, self.background, on_end, restart)
-        self.guard = guard
+        box = AwakeSandbox(
+            self, guard, self.record, launch=launch, lock=self.lock, background=self.background, on_end=on_end
+        )
+        await box.owner.start(Origin(self.saved))
+        self.box, self.guard = box, guard
         return box
 
     @contextlib.asynccontextmanager
     async def use(self):
         while True:
-            if self.box is not None and not self.box.python.alive:
-                await self.box.report_exit()
+            if self.box is not None:
+                await self.box.owner.recover()
             async with self.lock:
-                if (box := self.box or self.wake(self.saved)).python.alive:
-                    guard = self.guard
-                    box.begin_use()
+                if (box := self.box or await self.wake()).owner.is_running:
+                    box.owner.requests.begin_use()
                     break
         try:
-            await guard.thawed.wait()
+            await box.place.guard.thawed.wait()
             yield box
         finally:
-            box.end_use()
+            box.owner.requests.end_use()
 
     # --- clients
-    def write(self, process):
-        if process.alive:
+    async def write(self, process):
+        await process.start_up()
+        if not process.ended:
             assert process.files == len(self.writes) - 1, "a file was lost"
             process.files += 1
             self.writes.append(now())
@@ -181,11 +134,10 @@ class World:
 
     async def upload(self):
         async with self.use() as box:
-            self.write(box.python)
+            await self.write(box.place.process)
 
     async def snippet(self):
-        async with self.use() as box, box.turn(OPEN_GATE):
-            process = box.python
+        async def code(process):
             self.receive(self.record.losses.pending)
             if process.variables != self.variables:
                 restarts = [each for each in self.told if each.kind is LossKind.RESTART]
@@ -193,30 +145,33 @@ class World:
                 assert (restarts[-1].kept is Kept.FILES) <= (process.variables == 0)
             self.variables = process.variables = process.variables + 1
             process.has_thread = self.rng.random() < 0.1
-            process.has_connections = self.rng.random() < 0.1
+            process.network.open = self.rng.random() < 0.1
             if self.rng.random() < 0.5:  # a changed file would hide a missed change of variables
-                self.write(process)
+                await self.write(process)
             await asyncio.sleep(self.rng.choice([0, 0.1, 5, 100]))
-            self.receive((await box.losses_after_snippet()).pending)
+
+        async with self.use() as box, box.turn(OPEN_GATE):
+            await box.owner.run({"source": code}, None)
+            self.receive((await box.record_warnings()).pending)
 
     async def command(self):
         async with self.use() as box:
-            box.commands[pid := self.rng.getrandbits(32)] = None
+            box.commands[pid := self.rng.getrandbits(32)] = SimpleNamespace(pid=1, has_exited=False)
             for _ in range(self.rng.choice([1, 10])):
-                self.write(box.python)
+                await self.write(box.place.process)
                 await asyncio.sleep(20)
             del box.commands[pid]
 
     async def pause(self):
         async with self.lock:
-            if self.box is not None and self.box.life.state is State.AWAKE:
-                await self.box.save(sleep=True, pause=True)
+            if self.box is not None and self.guard.is_certain:
+                await self.box.save(Then.PAUSE)
 
     # --- faults
     async def crash(self):
-        if (box := self.box) is not None and box.python.alive and not self.lock.locked():
+        if (box := self.box) is not None and box.owner.is_running and not self.lock.locked():
             self.crashes += 1
-            box.python.end(Exited(3))
+            await box.place.process.end(Exited(3))
 
     async def fill_store(self):
         if self.healthy_since <= now():
@@ -230,7 +185,7 @@ class World:
             self.guard.freeze()
             box = self.box
             await asyncio.sleep(self.rng.choice([1, 100]))
-            assert box.life.state in (State.FROZEN, State.CLOSED), "it runs without a certain claim"
+            assert not box.place.guard.is_certain, "it runs without a certain claim"
             self.lease.is_confirmed, self.healthy_since = True, now()
 
     async def attempt(self, step):
@@ -250,7 +205,7 @@ class World:
             self.check_saved_files()
         await asyncio.sleep(3000)
         await self.snippet()
-        self.box.python.has_thread = self.box.python.has_connections = False
+        self.box.place.process.has_thread = self.box.place.process.network.open = False
         await asyncio.sleep(self.idle + MAX_UNSAVED_SECONDS)
         await asyncio.gather(*self.tasks)
         assert self.box is None, "an idle sandbox stays awake"
@@ -262,7 +217,9 @@ class World:
 
 @pytest.fixture(autouse=True)
 def virtual_clock(monkeypatch):
-    monkeypatch.setattr(awake, "time", SimpleNamespace(monotonic=now, time=lambda: 1e9 + now()))
+    monkeypatch.setattr(ledger_place, "SaveCharge", Mock(side_effect=lambda _process: Mock()))
+    for module in awake, ledger_place, owner, requests:
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=now, time=lambda: 1e9 + now()))
 
 
 @pytest.mark.slow
@@ -279,7 +236,7 @@ def test_failing_saves_are_tried_at_growing_intervals_and_reported_once():
         assert 20 < len(world.refusals) < 60
         for _ in range(3):
             async with world.use() as box:
-                world.receive((await box.losses_after_snippet()).pending)
+                world.receive((await box.record_warnings()).pending)
             await asyncio.sleep(100)
         assert [each.kind for each in world.told] == [LossKind.FAILING_SAVES]
         assert world.record.save_error == "the store is full"

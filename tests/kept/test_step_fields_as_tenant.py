@@ -5,6 +5,7 @@ import math
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from session_parts import steps_of
 from tenant_cluster import TENANT
 
 from wetware.capnp.client import hook_of
@@ -49,6 +50,6 @@ async def test_tenant_neither_exceeds_its_limits_nor_reaches_another_account(tmp
         with pytest.raises(WetwareError, match="this account has no saved session"):
             await bob.node.executor.saved(cid=saved.cid.binary)
         async with ada.node.interpreter(start=str(saved)) as python:
-            assert python._step_limits.output == 1 << 30
+            assert steps_of(python).meter.limits.output == 1 << 30
             reason = (await python.run("print('x' * 200_000)")).reason
             assert (type(reason), reason.which, reason.allowed) == (Limit, "output", 100000)

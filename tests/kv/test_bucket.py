@@ -570,7 +570,7 @@ async def test_awake_sandbox_goes_on_while_the_bucket_hangs_or_fails(s3, tmp_pat
         s3.responding.clear()
         await until(lambda: s3.waiting)
         await box.run("n += 1")  # after the snapshot that is being uploaded
-        running.python.sleeps_after = 0.1
+        running.life.set_idle(0.1)
         s3.responding.set()
         await until(lambda: running.has_ended)
         await lose_local_copies(cluster)

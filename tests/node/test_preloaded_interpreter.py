@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from node_guests import SLEEPING
+from session_parts import steps_of
 from waiting import until
 
 from wetware import Node
@@ -86,7 +87,7 @@ async def test_worker_shares_no_open_file_with_the_fork_server(node):
     await use_up_early_workers(node)
     async with node.interpreter(isolation="process") as python:
         assert (await python.run("1+1")).value == 2
-        worker, server = python._process.fiber.worker.pid, server_pid(node)
+        worker, server = steps_of(python).process.fiber.worker.pid, server_pid(node)
         assert interpreter_files(worker) == interpreter_files(server)
         assert not shared_files(worker, server)
 
@@ -94,7 +95,7 @@ async def test_worker_shares_no_open_file_with_the_fork_server(node):
 async def test_interpreter_from_a_recipe_is_charged_for_its_instances_like_the_nodes(node):
     async with node.interpreter(isolation="process") as python:
         await python.run("")
-        program, code = python._process.fiber.program, python._process.fiber._code
+        program, code = steps_of(python).process.fiber.program, steps_of(python).process.fiber._code
     files = [f"/proc/self/fd/{file}" for file in code.descriptors]
     engines = Engines(interpreted=program.engine.interpreted)
     rebuilt = code.recipe(0).build_program(engines, program.cid, program.size, *files)
@@ -128,7 +129,7 @@ async def test_often_used_interpreter_has_its_own_fork_server_until_it_is_idle(n
     assert not pool.has_guests
     async with node.interpreter(isolation="process") as python:
         await python.run("kept = 7")
-        assert list(pool._running.values()) == [python._process.fiber]
+        assert list(pool._running.values()) == [steps_of(python).process.fiber]
         for _ in range(2):
             dedicated._end_period()
         assert (await python.run("kept")).value == 7

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from isolated_node import IsolatedNode
 from node_guests import SLEEPING
+from session_parts import steps_of
 from waiting import until
 
 from wetware import Dir
@@ -84,7 +85,7 @@ async def test_root_worker_keeps_only_the_capabilities_for_another_users_directo
         assert (await python.run("open('/d/file').read()")).value == "theirs"
         change = "import os; open('/d/new', 'w'); os.chmod('/d/file', 0o600); os.utime('/d/file', (1, 1))"
         assert (await python.run(change)).ok == writable
-        worker = await confined(python._process)
+        worker = await confined(steps_of(python).process)
         (kept,) = {field(thread, "CapPrm") for thread in (worker / "task").iterdir()}
         assert kept in ({DAC_OVERRIDE | FOWNER} if writable else {DAC_READ_SEARCH, DAC_OVERRIDE})
         assert writable_code_and_shared_memory(worker) == []
@@ -96,7 +97,7 @@ async def test_resumed_worker_holds_only_its_image_and_sealed_pages(node):
         await python.run("kept = 7")
         (copy,) = await python.fork()
         assert (await copy.run("kept")).value == 7
-        files = files_of(await confined(copy._process))
+        files = files_of(await confined(steps_of(copy).process))
         (pages,) = [link for link, target in files.items() if not target.endswith(".image")]
         with pages.open("rb") as file:
             assert fcntl.fcntl(file, F_GET_SEALS) & ALL_SEALS == ALL_SEALS
@@ -110,8 +111,8 @@ async def test_worker_gets_the_same_emptied_file_for_each_snapshot(node):
         for number in range(2):
             await python.run(f"kept = {number}")
             (copy,) = await python.fork()
-            await until(lambda: python._process.fiber._spare_snapshot_files)
-            files.update(python._process.fiber._spare_snapshot_files)
+            await until(lambda: steps_of(python).process.fiber._spare_snapshot_files)
+            files.update(steps_of(python).process.fiber._spare_snapshot_files)
             assert (await copy.run("kept")).value == number
             await copy.close()
         assert [os.fstat(file.descriptor).st_blocks for file in files] == [0]

@@ -16,6 +16,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS, NODES
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster, until
+from session_parts import steps_of
 from tiny_wheels import make_wheel
 
 from wetware import Node
@@ -220,11 +221,11 @@ async def test_job_outlives_its_command_and_is_not_blocked_by_its_output(session
 async def test_session_is_not_idle_while_a_command_runs(node):
     async with node.interpreter(idle=1000) as session:
         command = await session.commands.start(["python", "-c", "input()"])
-        session.life.idle = 0
-        session._check_idle()
+        session.life.set_idle(0)
+        session._owner._on_timer()
         await command.write("\n")
         assert await command.wait() == 0
-        assert (await session._wait_for_exit()).which == "idle"
+        assert (await steps_of(session).wait_for_exit()).which == "idle"
 
 
 @pytest.mark.slow
@@ -232,8 +233,11 @@ async def test_named_session_keeps_a_file_that_is_written_while_it_is_suspended(
     async with Node(blob_dir=tmp_path) as node:
         async with node.interpreter(keep="a") as session:
             await session.files.write("early", "1")
-            session.life.last_used = -1e9
-            await asyncio.gather(session._on_idle_timeout(), session.files.write("late", "2"))
+            session.life.touch(-1e9)
+            owner = session._owner
+            await asyncio.gather(
+                owner.place.run_round(owner.make_due_saves, owner.lock), session.files.write("late", "2")
+            )
             await session.commands.start(["python", "-c", "input()"])  # it must not prevent saving
         async with node.interpreter(keep="a") as session:
             assert [await session.files.read(name) for name in ("early", "late")] == [b"1", b"2"]
@@ -283,7 +287,7 @@ async def test_node_bounds_requests_and_commands(node, monkeypatch):
             with pytest.raises(WetwareError, match=problem):
                 await session.commands.start(argv)
         first, second = [await session.commands.start(["python", "-c", "input()"]) for _ in range(2)]
-        assert session._process.buffers.charged
+        assert steps_of(session).process.buffers.charged
         with pytest.raises(LimitError, match="2 commands"):
             await session.commands.start(["python"])
         async with first:
@@ -424,7 +428,9 @@ async def test_command_that_is_cancelled_while_it_starts_is_killed(node):
             running.cancel()
             await asyncio.wait([running])
         await session.commands.run(["sleep", "0"])
-        await until(lambda: len(node.ps()) == 1 and not local(session._connection.sandbox)._commands)
+        await until(
+            lambda: len(node.ps()) == 1 and not local(session._owner.running._connection.sandbox)._commands
+        )
         assert not session.life.uses
 
 

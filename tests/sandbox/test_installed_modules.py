@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from session_parts import steps_of
 from tenant_cluster import TENANT, tenant_cluster
 from test_installing import index  # noqa: F401 - a fixture
 from tiny_wheels import make_wheel
@@ -134,7 +135,7 @@ async def test_links_are_bounded_in_number_and_charged_to_the_budget(node, modul
     async with node.interpreter(limits={"total_cpu": 900}) as session:
         await unpack(session, module + b"\0\x11\x10" + secrets.token_hex(8).encode())  # nothing has cached it
         assert await python(session) == "42\n"
-        (budget,), own = session._process.fiber.budgets, session._process.usage.cpu
+        (budget,), own = steps_of(session).process.fiber.budgets, steps_of(session).process.usage.cpu
         assert budget.spent / 1e9 > own + 0.1
         await unpack(session, module)
         assert "changed 1 times in this interpreter" in await python(session)
@@ -175,7 +176,7 @@ async def test_only_a_worker_that_may_install_modules_can_load_code(tmp_path, po
         ada = await cluster.login("ada")
         async with ada.node.interpreter(isolation="process", **options) as session:
             assert (await session.run("1")).ok
-            process = cluster.nodes[0].guests.executor.find(session._process.pid)
+            process = cluster.nodes[0].guests.executor.find(steps_of(session).process.pid)
             assert process.fiber.loads_late is loads_late
             maps = Path(f"/proc/{process.fiber.worker.pid}/maps").read_text()  # noqa: ASYNC240 - it is short
             assert not re.search(r"(?m)^\S+ .w.s " if loads_late else r"(?m)^\S+ .w(x.|.s) ", maps)

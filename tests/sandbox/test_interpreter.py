@@ -8,6 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import until
+from session_parts import steps_of
 
 from wetware import Limits
 from wetware.errors import ClosedError, LocalError
@@ -163,11 +164,11 @@ async def test_uninterruptible_snippet_ends_the_interpreter(node, monkeypatch):
     monkeypatch.setattr(module, "INTERRUPT_GRACE_SECONDS", 0.1)
     async with node.interpreter() as python:
         await python.run("None")
-        timeout, before = asyncio.timeout(None), python._process.info().cpu
-        monkeypatch.setattr(module, "timeout_excluding_approval_waits", lambda *_: timeout)
+        timeout, before = asyncio.timeout(None), steps_of(python).process.info().cpu
+        monkeypatch.setattr(steps_of(python).meter, "time_limit", lambda *_: timeout)
         running = asyncio.create_task(python.run("sum(range(10**12))"))
         # Until the snippet is inside `sum`, it can be interrupted.
-        await until(lambda: python._process.info().cpu > before + 0.05)
+        await until(lambda: steps_of(python).process.info().cpu > before + 0.05)
         timeout.reschedule(0)
         result = await running
         assert result.reason.which == "deadline"
@@ -193,7 +194,7 @@ async def test_system_exit_ends_the_interpreter(node):
 
 async def test_idle_timeout_ends_the_interpreter(node):
     async with node.interpreter(idle="50ms") as python:
-        await asyncio.wait([python._streams.exit])
+        await asyncio.wait([steps_of(python).streams.exit])
         with pytest.raises(ClosedError, match="idle limit"):
             await python.run("1")
 
@@ -215,14 +216,14 @@ async def test_invalid_arguments_are_rejected(node):
 async def test_cpu_times_of_snippets_add_up_to_the_process_total_and_exclude_startup(node):
     async with node.interpreter() as python:
         await python.run("0")
-        process = python._process
+        process = steps_of(python).process
         before = process.info().cpu
         times = [(await python.run("1 + 1")).cpu for _ in range(20)]
         assert min(times) > 0
         assert process.info().cpu - before == pytest.approx(sum(times), abs=max(times))
     async with node.interpreter(values={"data": list(range(300_000))}) as python:
         first = (await python.run("1 + 1")).cpu
-        assert 0 < first < python._process.info().cpu / 2  # most of it was for decoding the values
+        assert 0 < first < steps_of(python).process.info().cpu / 2  # most of it was for decoding the values
 
 
 async def test_each_snippet_gets_a_usable_stdin_whatever_the_previous_one_did_with_its_own(node):

@@ -7,6 +7,7 @@ import signal
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from session_parts import steps_of
 from waiting import until
 
 from wetware import Node
@@ -38,7 +39,7 @@ async def test_setup_of_a_cold_worker_counts_only_for_budgets(node):
     await node.run(EMPTY, isolation="process")  # the spare workers are not prepared for Python
     async with node.interpreter(isolation="process", limits={"total_cpu": 1000}) as python:
         await python.run("1")
-        process = python._process
+        process = steps_of(python).process
         (budget,) = process.entry.budgets
     assert 0 < process.fiber.cpu_ns < budget.spent / 2
 

@@ -9,6 +9,7 @@ import time
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import OTHER_MODE_NIGHTLY
+from session_parts import steps_of
 
 from wetware import Limits, Node
 from wetware.errors import ClosedError, LocalError
@@ -29,7 +30,7 @@ async def test_named_session_is_saved_when_idle_and_resumed_by_the_next_snippet(
     async with node.interpreter(keep="ada", idle="50ms", values={"x": 1}) as python:
         for number in range(2, 5):
             assert (await python.run("x += 1; x")).value == number
-            assert await python._process.monitor()  # it is saved and stopped
+            assert await steps_of(python).process.monitor()  # it is saved and stopped
             assert python.alive
     [kept] = (await node.sessions.index()).all()
     assert kept.name == "ada"

@@ -4,15 +4,21 @@ import math
 
 import pytest
 
-from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Rescue, Saving, State
+from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Saving, State
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
 
 QUIET = Activity()
 
 
+def awake(saving, idle):
+    life = Lifecycle(saving, idle, survives_crashes=True)
+    life.woke(0.0)
+    return life
+
+
 def after_crash(saving, files):
-    life = Lifecycle(saving, 10.0, 0.0)
-    life.recovered(life.recovery(files, "it exited", has_saved_variables=False).loss)
+    life = awake(saving, 10.0)
+    life.recovered(life.loss_of("it exited", files))
     return life
 
 
@@ -24,7 +30,7 @@ def told(life):
     ("saving", "action"), [(Saving.NEVER, Action.EXPIRE), (Saving.WHEN_IDLE, Action.SLEEP)]
 )
 def test_session_is_idle_only_after_its_last_request(saving, action):
-    life = Lifecycle(saving, 10.0, 0.0)
+    life = awake(saving, 10.0)
     life.begin_use(1.0)
     assert (life.next_deadline(QUIET), life.next_action(500.0, QUIET)) == (math.inf, None)
     life.end_use(500.0)
@@ -45,7 +51,7 @@ def test_session_is_idle_only_after_its_last_request(saving, action):
     ],
 )
 def test_session_is_saved_again_only_if_a_request_has_overlapped_its_save(events, overlaps):
-    life = Lifecycle(Saving.CHECKPOINTS, math.inf, 0.0)
+    life = awake(Saving.CHECKPOINTS, math.inf)
     for now, event in enumerate(events.split()):
         match event:
             case "request":
@@ -60,20 +66,13 @@ def test_session_is_saved_again_only_if_a_request_has_overlapped_its_save(events
 
 
 def test_files_of_an_unnamed_session_expire_and_one_loss_says_so():
-    life = after_crash(Saving.NEVER, Rescue.KEPT)
+    life = after_crash(Saving.NEVER, Kept.FILES)
     assert life.next_action(10.0, QUIET) is Action.EXPIRE
     life.lost_files("it was idle")
     assert (told(life), life.next_deadline(QUIET)) == ([("restart", "nothing", "it was idle")], math.inf)
 
 
-@pytest.mark.parametrize("files", Rescue)
-def test_only_files_that_cannot_be_stored_restart_it_at_once(files):
-    recovery = Lifecycle(Saving.WHEN_IDLE, 10.0, 0.0).recovery(files, "it exited", has_saved_variables=True)
-    assert recovery.restarts_now == (files is Rescue.UNSTORED)
-    assert recovery.loss.kept == ("last-save" if files is Rescue.LOST else "files-and-saved-variables")
-
-
-@pytest.mark.parametrize("files", [Rescue.KEPT, Rescue.LOST])
+@pytest.mark.parametrize("files", [Kept.FILES, None])
 def test_crash_that_the_saved_state_also_shows_is_one_loss(files):
     life = after_crash(Saving.WHEN_IDLE, files)
     life.woke(1.0, [Loss(LossKind.CRASH, Kept.FILES)])
@@ -81,15 +80,3 @@ def test_crash_that_the_saved_state_also_shows_is_one_loss(files):
     life.fell_asleep()
     life.woke(2.0, [Loss(LossKind.CRASH, Kept.FILES)])  # of another program that has used the name
     assert len(told(life)) == 2
-
-
-def test_answer_from_before_a_doubt_does_not_thaw_it_and_none_does_after_a_lost_claim():
-    life = Lifecycle(Saving.CHECKPOINTS, 10.0, 0.0)
-    check = life.begin_check()
-    assert life.freeze()
-    assert not life.confirm(check, has_lease=True)
-    assert not life.confirm(life.begin_check(), has_lease=False)
-    assert life.confirm(life.begin_check(), has_lease=True)
-    life.lose_claim()
-    assert (life.freeze(), life.confirm(life.begin_check(), has_lease=True)) == (False, False)
-    assert life.state is State.FENCED

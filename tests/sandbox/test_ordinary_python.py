@@ -8,6 +8,7 @@ import sys
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from session_parts import steps_of
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
@@ -68,7 +69,7 @@ async def test_output_streams_while_the_snippet_computes(node):
     async with node.interpreter() as python:
         source = "for line in range(9): print(line)\nwhile True: pass"
         running = asyncio.create_task(python.run(source))
-        while b"8\n" not in python._streams.output:  # noqa: ASYNC110 - there is no public event for this
+        while b"8\n" not in steps_of(python).streams.output:  # noqa: ASYNC110 - there is no public event for this
             await asyncio.sleep(0.005)
         running.cancel()
 

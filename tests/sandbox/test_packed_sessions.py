@@ -100,7 +100,8 @@ async def test_small_sessions_and_durable_functions_keep_the_format_of_earlier_r
         await python.run(UNNEST)
         await python.run("os.truncate('a', 1 << 20)")
         assert await version_of((await python.save()).cid) == 3
-        assert await version_of(await Session.save_provisionally(python, node.sessions, "", "")) == 1
+        async with Session(node, {}, str(await python.save())) as function:
+            assert await version_of(await function.save_provisionally(node.sessions, "", "")) == 1
 
 
 async def test_files_are_read_only_if_the_node_has_memory_for_them(node, monkeypatch):

@@ -14,6 +14,7 @@ import sys
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from session_parts import steps_of
 
 from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
@@ -111,11 +112,11 @@ async def test_monotonic_clock_and_cpu_time_are_not_reset_when_a_session_resumes
     async with node.interpreter(limits=Limits(cpu="60s")) as python:
         await python.run("import time\nfor _ in range(10**6): pass\nbegan = time.monotonic()")
         saved = await python.save()
-        used = python._process.info().cpu
+        used = steps_of(python).process.info().cpu
     await asyncio.sleep(0.3)
     async with node.interpreter(start=saved) as python:
         assert (await python.run("time.monotonic() - began")).value >= 0
-        assert python._process.info().cpu > used / 2 > 0
+        assert steps_of(python).process.info().cpu > used / 2 > 0
 
 
 @pytest.mark.slow
@@ -404,7 +405,7 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
 async def test_compromised_worker_cannot_forge_saved_state(node):
     """The state that the worker describes is refused unless it lies within the worker's own file."""
     async with node.interpreter(isolation="process") as python:
-        program, file = python._process.fiber.program, create_snapshot_file(Limits(memory="64MiB"))
+        program, file = steps_of(python).process.fiber.program, create_snapshot_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8), (8, 1 << 30)]:
             with pytest.raises(MessageError):
                 WorkerSnapshot(program, file, struct.pack("<2Q", *sizes), [])
@@ -487,7 +488,7 @@ async def test_session_resumes_with_the_interpreter_build_that_saved_it(tmp_path
 
 def content_of(python):
     """Return the initial memory of a session's interpreter."""
-    image = python._process.fiber.program.runner.parts.image
+    image = steps_of(python).process.fiber.program.runner.parts.image
     return os.pread(image.fileno(), image.size, 0)
 
 

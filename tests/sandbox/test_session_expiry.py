@@ -3,7 +3,7 @@
 import pytest
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
-from wetware.sandbox.named_interpreter import interpreter
+from wetware.sandbox.interpreter import interpreter
 
 pytestmark = OTHER_MODE_NIGHTLY
 

@@ -6,6 +6,7 @@ import stat
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from session_parts import steps_of
 from waiting import until
 
 from wetware import Node
@@ -60,8 +61,8 @@ async def test_charge_for_loaded_files_ends_with_the_session(node, isolation):
 async def test_handle_of_an_ended_process_does_not_hold_its_kept_files(node):
     async with node.interpreter() as python:
         await python.files.write("a", "text")
-        files = await node.sessions.keep_files(python._process, None, SessionLimits(Limits()))
-        tree = python._process.fiber.handles.tree
+        files = await node.sessions.keep_files(steps_of(python).process, None, SessionLimits(Limits()))
+        tree = steps_of(python).process.fiber.handles.tree
     assert [each.name for each in (await files.snapshot()).files.walk()] == ["a"]
     del files
     await asyncio.wait_for(until(lambda: not tree._top.content), 20)
@@ -77,4 +78,4 @@ async def test_files_of_a_request_reach_the_node_before_its_reply(node):
     async with node.interpreter(keep="s", isolation="process") as python:
         for name in "abc":
             await python.run("1", files={name: "never opened"})
-            assert name in [each.name for each in (await python._current_files.snapshot()).files.walk()]
+            assert name in [each.name for each in (await python._owner._files.snapshot()).files.walk()]

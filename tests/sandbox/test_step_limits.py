@@ -9,6 +9,7 @@ from isolated_node import BOTH_WAYS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from kept_cluster import kept_cluster
 from memory_cluster import Cluster, until
+from session_parts import steps_of
 
 from wetware import Limits, Node
 from wetware.errors import LocalError, WetwareError
@@ -82,7 +83,7 @@ async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_code_that_computes_after_its_reply_is_killed(interpreter, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
+    monkeypatch.setattr("wetware.sandbox.session.running_interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
     async with interpreter(step_limits=Limits(cpu=0.2)) as python:
         assert (await python.run(REPLY_EARLY + SPIN)).ok
         await until(lambda: not python.alive)
@@ -93,19 +94,19 @@ async def test_output_after_the_reply_does_not_fill_the_client(remote, monkeypat
     monkeypatch.setattr("wetware.sandbox.session_streams.MAX_FILE_BYTES", 1000)
     async with remote.interpreter(step_limits=Limits(output=1000)) as python:
         await python.run(REPLY_EARLY + "import os\nprint('x' * 100_000, flush=True)\nos._exit(0)")
-        await python._streams.read_to_end()
-        assert len(python._streams.output) < 4000
+        await steps_of(python).streams.read_to_end()
+        assert len(steps_of(python).streams.output) < 4000
 
 
 @pytest.mark.slow
 async def test_threads_count_in_a_step_and_rest_between_steps(node, monkeypatch):
-    monkeypatch.setattr("wetware.sandbox.interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
+    monkeypatch.setattr("wetware.sandbox.session.running_interpreter.MIN_CPU_BETWEEN_STEPS", 0.0)
     source = f"import threading\nt = threading.Thread(target=exec, args=[{SPIN!r}])\nt.start()\nt.join()"
     async with node.interpreter(step_limits=Limits(cpu=0.15)) as python:
         assert (await python.run(source)).reason.which == "cpu"
-        before = python._process.info().cpu
+        before = steps_of(python).process.info().cpu
         await asyncio.sleep(0.3)
-        assert python._process.info().cpu - before < 0.05
+        assert steps_of(python).process.info().cpu - before < 0.05
         assert python.alive
 
 

@@ -5,7 +5,7 @@ from spawn_paths import PATHS, spawn_paths, toml
 
 from wetware import Limits, WetwareError
 from wetware.base.limit_table import DEFAULTS, LIMITS
-from wetware.sandbox.interpreter import Interpreter
+from wetware.sandbox.session.launcher import Launcher
 from wetware.tokens import session as token_session
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_timers")]
@@ -24,10 +24,14 @@ RUNS = ("run", "pool", "job", "application_file")
 @pytest.fixture
 async def enforced(path, tmp_path, monkeypatch):
     """Provide a function that asks for limits on the path, and returns those that are in force."""
-    sessions, start_process = [], Interpreter._start_process
-    monkeypatch.setattr(
-        Interpreter, "_start_process", lambda self: sessions.append(self) or start_process(self)
-    )
+    sessions, start_process = [], Launcher.launch
+
+    async def launch(self, origin):
+        running, start = await start_process(self, origin)
+        sessions.append(running.steps.meter)
+        return running, start
+
+    monkeypatch.setattr(Launcher, "launch", launch)
     monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
     timeouts, run_on_clock = [], token_session.run_on_clock
     monkeypatch.setattr(
@@ -45,7 +49,7 @@ async def enforced(path, tmp_path, monkeypatch):
         limits = Limits.of((await world.plan(path, **options))["limits"])
         found = {name: getattr(limits, name) for name in LIMITS}
         if path in (*RESUMED, "function"):  # a session enforces this one itself
-            found["output"] = min(sessions[-1]._output_limit, limits.output or HIGHER["output"])
+            found["output"] = min(sessions[-1].max_output, limits.output or HIGHER["output"])
         if path == "template":  # a clock enforces its own time, and the executor only the policy's cap
             assert found["deadline"] <= CEILING["deadline"]
             found["deadline"] = timeouts[-1]

@@ -139,9 +139,7 @@ async def history(seed, monkeypatch):
         return next_key
 
     monkeypatch.setattr(function_step, "resolve_spec", key_maker)
-    monkeypatch.setattr(
-        function_step, "Session", lambda _node, _idle, keys, start: Session(cluster, start, keys)
-    )
+    monkeypatch.setattr(function_step, "Session", lambda _node, keys, start: Session(cluster, start, keys))
 
     async def release(cid, _account):
         cluster.saved[str(cid)] = None  # resuming from a released state fails the function

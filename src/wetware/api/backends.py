@@ -16,11 +16,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
 from wetware.agents.options import step_limits_of, with_default_isolation
-from wetware.errors import BrokenError, LocalError, WetwareError
+from wetware.errors import LocalError, WetwareError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
-from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS
-from wetware.sandbox.core.losses import Loss, LossKind, notice_of
+from wetware.sandbox.core.lifecycle import Saving
+from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:
@@ -41,14 +41,14 @@ if TYPE_CHECKING:
 __all__ = ["Backend", "KeptBackend", "SessionBackend"]
 
 NAMED_IDLE_SECONDS: Final = 600.0
-_POLL_INTERVAL_SECONDS: Final = 0.01
+_INTERRUPTION: Final = "it was paused, forked or closed"
 _LEASE_WAIT_SECONDS: Final = 30.0
 _LEASE_POLL_INTERVAL_SECONDS: Final = 0.2
 ORPHAN_SECONDS: Final = 3600.0
 """How long the cluster keeps an unnamed sandbox whose program has died."""
 
 _log = logging.getLogger("wetware.sandbox")
-_ENCLOSING: Final[ContextVar[frozenset[asyncio.Timeout]]] = ContextVar("snippets", default=frozenset())
+_ENCLOSING: Final[ContextVar[frozenset[object]]] = ContextVar("snippets", default=frozenset())
 """The snippets that have called the current host function."""
 
 
@@ -78,7 +78,6 @@ class SessionBackend:
     """An interpreter that restarts itself, on the node that `find_node` returns."""
 
     id = ""
-    _is_named = False
 
     def __init__(
         self,
@@ -87,9 +86,10 @@ class SessionBackend:
         python: Interpreter,
     ) -> None:
         self._find_node, self._node, self._python = find_node, node, python
-        self._snippets: set[asyncio.Timeout] = set()
+        self._snippets: set[object] = set()
         self.directory = python.modes.get("directory", "")
-        python.supervise(before_request=self._raise_losses)
+        self._is_named = python.life.saving is not Saving.NEVER
+        self._requests = python.supervise(before_request=self._raise_losses).requests
 
     @classmethod
     async def open(
@@ -107,7 +107,6 @@ class SessionBackend:
         directory = (spec.get("env") or {}).get("PWD", "")
         python.modes = {"inline_figures": True, "directory": directory, "survive_exit": True}
         backend = cls(find_node, node, python)
-        backend._is_named = name is not None
         await python.__aenter__()
         return backend
 
@@ -143,20 +142,15 @@ class SessionBackend:
 
     async def run(self, source: str, **given: Unpack[StepInput]) -> Result:
         self.refuse_own_function()
-        python, interruption = await self._interpreter(), asyncio.timeout(None)
-        outer = _ENCLOSING.set(_ENCLOSING.get() | {interruption})
+        python = await self._interpreter()
+        snippet = object()
+        outer = _ENCLOSING.set(_ENCLOSING.get() | {snippet})
+        self._snippets.add(snippet)
         try:
-            async with interruption:
-                self._snippets.add(interruption)
+            async with self._requests.interruptible():
                 result = await python.run(source, **given)
-        except TimeoutError:
-            if not interruption.expired():
-                raise
-            raise BrokenError(
-                "the sandbox's code was interrupted, because it was paused, forked or closed"
-            ) from None
         finally:
-            self._snippets.discard(interruption)
+            self._snippets.discard(snippet)
             _ENCLOSING.reset(outer)
         python.life.acknowledge(losses := python.losses)
         return replace(result, losses=losses) if losses else result
@@ -174,33 +168,17 @@ class SessionBackend:
                 "use a second sandbox"
             )
 
-    def _interrupt_snippets(self) -> None:
-        for interruption in self._snippets:
-            if not interruption.expired():
-                interruption.reschedule(0)
-
     async def _wait_until_unused(self, *, force: bool) -> None:
         """Wait briefly for its requests; with `force`, end them first. Raises `SandboxBusyError`."""
         self.refuse_own_function()
-        python = self._python
-        if force:
-            self._interrupt_snippets()
-            for command in python.commands.running:
-                python.life.report(Loss(LossKind.ENDED_WORK, detail="all subprocesses"))
-                await command.kill()
-        try:
-            async with asyncio.timeout(BUSY_WAIT_SECONDS * (5 if force else 1)):
-                while self._snippets or python.life.uses:  # noqa: ASYNC110 - there is no event
-                    await asyncio.sleep(_POLL_INTERVAL_SECONDS)
-        except TimeoutError:
-            raise SandboxBusyError(
-                f"{SandboxBusyError.PREFIX}code or a command is still running; wait for it, or stop it"
-            ) from None
+        await self._requests.wait_until_unused(
+            force=_INTERRUPTION if force else "", patience=5 if force else 1
+        )
 
     async def fork(self, *, force: bool) -> SessionBackend:
         await self._wait_until_unused(force=force)
         (copy,) = await (await self._interpreter()).fork(force=force)
-        copy.life.idle = math.inf
+        copy.life.set_idle(math.inf)
         copy.life.report(*self._lost_state)
         return SessionBackend(self._find_node, self._node, copy)
 
@@ -216,7 +194,7 @@ class SessionBackend:
                 await self._python.recover(wake=True)
 
     async def close(self, *, delete: bool) -> None:
-        self._interrupt_snippets()  # a save waits for them
+        self._requests.interrupt(_INTERRUPTION)  # a save waits for them
         if delete:
             await (await self._interpreter()).delete()
             return

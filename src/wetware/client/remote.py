@@ -416,13 +416,10 @@ class RemoteNode(RemoteWorkMethods):
         **spec: Unpack[InterpreterSpec],
     ) -> Interpreter:
         """Return a stateful Python interpreter on the node, like `Node.interpreter`."""
-        if keep is None or start is not None:
-            from wetware.sandbox.named_interpreter import interpreter
+        from wetware.client.remote_name import RemoteName
+        from wetware.sandbox.interpreter import interpreter
 
-            return interpreter(self, idle, spec, start, keep, expires)
-        from wetware.client.named_interpreter import RemoteNamedInterpreter
-
-        return RemoteNamedInterpreter(self, idle, spec, keep, expires)
+        return interpreter(self, idle, spec, start, keep, expires, RemoteName)
 
     @property
     def sandboxes(self) -> KeptSandboxes:

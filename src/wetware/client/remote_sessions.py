@@ -58,6 +58,12 @@ class RemoteFiles:
     async def snapshot(self) -> SavedSession:
         return await self._sessions.snapshot_from_capture(self.state, self._limits)
 
+    def is_saved(self, _snapshot: SavedSession) -> bool:
+        return False
+
+    def mark_saved(self, _snapshot: SavedSession) -> None:
+        """Do nothing: a client saves a process only to end it."""
+
 
 class RemoteSessions:
     """The saved interpreter sessions that this account has on a remote node.

@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 import errno
 from contextlib import nullcontext
-from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from wetware.sandbox.commands import Command, Commands
 from wetware.sandbox.connection import Connection, os_error
 from wetware.sandbox.files import Files
-from wetware.sandbox.run import with_default_limits
+from wetware.sandbox.step_meter import StepMeter
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -31,6 +30,7 @@ class KeptConnection(Connection):
 
     def __init__(self, sandbox: KeptSandbox, wait: Wait) -> None:
         self.sandbox = self._kept = sandbox
+        self.meter = StepMeter(None, Limits())
         self._wait = wait
 
     async def wait(self, call: Awaitable[_T]) -> _T:
@@ -45,13 +45,7 @@ class KeptConnection(Connection):
 
     def commands(self) -> Commands:
         """Return the sandbox's commands. Their results report no CPU time and no memory."""
-        return Commands(
-            lambda: nullcontext(self),
-            partial(with_default_limits, Limits()),
-            _no_usage,
-            (),
-            starts_may_queue=True,
-        )
+        return Commands(lambda: nullcontext(self), starts_may_queue=True)
 
     async def attach(self, pid: int) -> Command:
         """See `KeptSandbox.attach`."""
@@ -71,7 +65,3 @@ class _AttachedCommand(Command):
     def __del__(self) -> None:
         if not (loop := self._exit.get_loop()).is_closed():
             loop.call_soon_threadsafe(self._exit.cancel)
-
-
-async def _no_usage() -> tuple[float, int]:
-    return 0.0, 0

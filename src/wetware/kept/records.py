@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 
 from wetware.base.keyword_arguments import to_seconds
-from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.errors import BrokenError, LocalError, SandboxBusyError
 from wetware.sandbox.core.losses import Loss, Losses, notice_of
 from wetware.spawn.arguments import check_values, is_text
 
@@ -55,13 +55,6 @@ class NoSandboxError(LocalError, LookupError):
     def of(cls, sandbox: str) -> Self:
         """Return the error for an id."""
         return cls(f"{cls.PREFIX}{sandbox[:60]!r}: it may have expired or been killed; create a new one")
-
-
-class SandboxBusyError(RemoteError):
-    """The sandbox runs code, a command, a subprocess or a thread, which a saved state cannot hold."""
-
-    error_code = "sandbox-busy"
-    PREFIX: Final = "cannot save, pause or fork a busy sandbox: "
 
 
 class StateLostError(BrokenError):

@@ -47,7 +47,7 @@ _MAX_CLOSED_SESSIONS: Final = 1000
 class _Sessions:
     """The sessions, by the names that the client gives them.
 
-    With `keep`, they are saved and outlive this process (`sandbox/named_interpreter.py`).
+    With `keep`, they are saved and outlive this process (`sandbox/session/local_name.py`).
     """
 
     def __init__(self, node: Node | RemoteNode, spec: SessionSpec, *, keep: bool) -> None:

@@ -31,7 +31,6 @@ from wetware.sandbox.run import apply_output_limit, as_bytes
 from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder, streaming
 from wetware.sandbox.step_limits import CpuWatch, expire
 from wetware.spawn.process_info import reason_of
-from wetware.spawn.waiting import timeout_excluding_approval_waits
 from wetware.wasm.sandbox_access import CHUNK_BYTES
 
 if TYPE_CHECKING:
@@ -40,9 +39,9 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.connection import Connect, Connection
+    from wetware.sandbox.step_meter import StepMeter
     from wetware.schema.sandbox_capnp import Command as CommandClient
     from wetware.schema.sandbox_capnp import Command_WaitResults, Sandbox_StartResults
-    from wetware.wasm.limits import Limits
 
 __all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
 
@@ -187,23 +186,9 @@ class Commands:
     A command is text for `bash -c`, or a list of a program and its arguments.
     """
 
-    def __init__(
-        self,
-        connect: Connect,
-        step_limits: Callable[[], Limits],
-        measure: Callable[[], Awaitable[tuple[float, int]]],
-        granted: Sequence[object],
-        timeout_note: Callable[[ExitReason, float], Awaitable[bytes]] | None = None,
-        *,
-        starts_may_queue: bool = False,
-    ) -> None:
-        self._timeout_note, self._starts_may_queue = timeout_note, starts_may_queue
-        self._connect, self._step_limits, self._measure, self._granted = (
-            connect,
-            step_limits,
-            measure,
-            granted,
-        )
+    def __init__(self, connect: Connect, *, starts_may_queue: bool = False) -> None:
+        self._connect = connect
+        self._starts_may_queue = starts_may_queue
         self._running: dict[asyncio.Task[Command_WaitResults], Command] = {}
 
     @property
@@ -262,9 +247,9 @@ class Commands:
         seconds = None if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         began, has_ended = time.monotonic(), False
         async with self._connect() as connection:
-            limits = self._step_limits()
-            collected = _CollectedOutput(limits.output or 0, given.get("on_output"))
-            cpu, memory = before = await self._measure()
+            meter = connection.meter
+            collected = _CollectedOutput(meter.max_output, given.get("on_output"))
+            cpu, memory = before = await meter.cpu_and_memory()
             starting = self._start(
                 command,
                 _TIMEOUT_OF_A_SNIPPET if seconds is None else seconds,
@@ -273,15 +258,15 @@ class Commands:
                 merge_stderr=given.get("merge_stderr", False),
             )
             try:
-                reason = await self._supervise(starting, stdin, collected, seconds, limits, cpu)
+                reason = await self._supervise(starting, stdin, collected, seconds, meter, cpu)
                 if isinstance(reason, Limit) or collected.is_over_limit:
                     await self._confirm_kill(connection)
             except SandboxEndedError as error:
                 reason, has_ended = error.reason, True
             with contextlib.suppress(WetwareError):  # the node is lost
-                cpu, memory = await self._measure()
+                cpu, memory = await meter.cpu_and_memory()
         with_output_limit = collected.finish(reason)
-        note = await self._timeout_note(reason, before[0]) if self._timeout_note else b""
+        note = await meter.timeout_note(reason, before[0])
         return Result(
             stdout_bytes=bytes(collected.output),
             stderr_bytes=bytes(collected.errors) + note,
@@ -297,24 +282,25 @@ class Commands:
         stdin: bytes,
         collected: _CollectedOutput,
         asked: float | None,
-        limits: Limits,
+        meter: StepMeter,
         used: float,
     ) -> ExitReason:
-        seconds, max_cpu = (limits.deadline or 0) if asked is None else asked, limits.cpu
+        seconds, max_cpu = meter.seconds if asked is None else asked, meter.limits.cpu
+        expiries = [Limit("deadline", seconds, seconds)]
         command, watch, limit = None, None, None
         try:
             if self._starts_may_queue:  # that wait is not the command's time
                 async with asyncio.timeout(elapsed_cap(seconds)) as limit:
                     command = await starting
             with contextlib.ExitStack() as tasks:
-                async with timeout_excluding_approval_waits(seconds, self._granted) as limit:
+                async with meter.time_limit(seconds, expiries.append) as limit:
                     command = command or await starting
                     if step_output := command._step_output:  # noqa: SLF001 - of this module
                         collected.limit = step_output
                         limit.reschedule(None)  # only the node knows the template's deadline, and its load
                     tasks.callback(_start_task(_feed(command, stdin)).cancel)
                     if max_cpu is not None:
-                        watch = CpuWatch(self._measure, used, max_cpu, partial(expire, limit))
+                        watch = CpuWatch(meter.cpu_and_memory, used, max_cpu, partial(expire, limit))
                         tasks.callback(watch.task.cancel)
                     if not await collected.read_from(command):
                         await command.kill()
@@ -333,7 +319,7 @@ class Commands:
         if command is not None:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(collected.read_from(command), STOP_GRACE_SECONDS)
-        return (watch and watch.exceeded) or Limit("deadline", seconds, seconds)
+        return (watch and watch.exceeded) or expiries[-1]
 
     async def _confirm_kill(self, connection: Connection) -> None:
         """Wait while a worker computes instead of handling a kill. Raises `SandboxEndedError`."""
@@ -346,7 +332,7 @@ class Commands:
                     if getattr(answered.exception(), "error_code", "") != NodeStoppingError.error_code:
                         answered.result()
                     return
-                before, (cpu, _memory) = cpu, await self._measure()
+                before, (cpu, _memory) = cpu, await connection.meter.cpu_and_memory()
                 if cpu == before:  # it is paused
                     return
         finally:

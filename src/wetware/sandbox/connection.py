@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from functools import cache
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.step_meter import StepMeter
 
 __all__ = ["Connect", "Connection", "SandboxEndedError", "encoded", "os_error"]
 
@@ -47,15 +48,17 @@ class Connection:
     """The sandbox of a session's process.
 
     Args:
-        process: The process.
+        meter: The process, and the limits of its steps.
         ended: Waits for its exit, and returns the reason.
 
     Raises:
         LocalError: Its node offers no access to sandboxes.
     """
 
-    def __init__(self, process: Process | _RemoteProcess, ended: Callable[[], Awaitable[ExitReason]]) -> None:
+    def __init__(self, meter: StepMeter, ended: Callable[[], Awaitable[ExitReason]]) -> None:
+        self.meter = meter
         self._ended = ended
+        process = cast("Process | _RemoteProcess", meter.process)
         self._node: _RemoteNode | None = None
         if isinstance(process, Process):
             import wetware.capnp.rpc.vat  # noqa: F401 - lets a server become a capability

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.base import snippet_request
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.losses import Loss, LossKind
-from wetware.sandbox.replies import encode_inputs, reported_text, with_length_prefix
+from wetware.sandbox.replies import Snippet, encode_inputs, reported_text, with_length_prefix
+from wetware.sandbox.run import as_bytes, files_as_bytes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.base.snippet_request import Request
     from wetware.sandbox.result import Result
 
-__all__ = ["GuestProtocol", "plain_request"]
+__all__ = ["GuestProtocol", "plain_request", "request_of"]
 
 _KEPT_VARIABLES_NOTICE: Final = (
     "These variables differ from `env`, and keep their values because a snippet may have set them; "
@@ -28,13 +29,34 @@ def plain_request(source: str, name: str) -> bytes:
     return with_length_prefix(snippet_request.encode_persistent_request(source, name))
 
 
+async def request_of(
+    source: str,
+    *,
+    stdin: str | bytes = b"",
+    values: Mapping[str, object] | None = None,
+    files: Mapping[str, bytes | str] | None = None,
+    account: str | None = None,
+) -> Request:
+    """Return the request for a snippet. Converting many files takes the turns of `account`."""
+    request: Request = (
+        {"source": str(source), **source.fields} if isinstance(source, Snippet) else {"source": source}
+    )
+    content = as_bytes(stdin)
+    if content or values or files or not isinstance(source, str):
+        request |= {
+            "stdin": content,
+            "values": dict(values or {}),
+            "files": await files_as_bytes(files, account),
+        }
+    return request
+
+
 class GuestProtocol:
     """What the host knows of one guest.
 
     Args:
-        modes: See `Interpreter.modes`.
+        modes: See `Launcher.modes`.
         account: Whose turns the encoding of large inputs takes.
-        has_step_environment: Whether snippets can have their own variables, which an old guest must learn.
 
     Attributes:
         is_versioned: Whether it has stated a version, and so needs no `old_guests.py`.
@@ -43,11 +65,12 @@ class GuestProtocol:
         old_start_source: What an old guest runs with that action.
     """
 
-    def __init__(self, modes: Request, account: str | None, *, has_step_environment: bool) -> None:
+    def __init__(self, modes: Request, account: str | None) -> None:
         self._modes, self._account = modes, account
         self.is_versioned = self.lacks_background_work = False
         self.start_action: Request = {"action": "prepare"}
-        self.old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if has_step_environment else ""
+        # A kept sandbox's snippets can have their own variables, which an old guest must learn.
+        self.old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if "from_template" in modes else ""
 
     def first_request(self, request: Request, *, is_new: bool) -> dict[str, object]:
         """Add the modes to a process's first request."""
@@ -60,16 +83,12 @@ class GuestProtocol:
 
     def resume_with(self, program: str | None, arguments: Iterable[object], old_source: str) -> None:
         """Make the start give a resumed guest its new `sys.argv`."""
+        self.start_action["action"] = "after_resume"
         if program:
             self.start_action["program"] = str(program)
         if words := [*map(str, arguments)]:
             self.start_action["arguments"] = words
         self.old_start_source += old_source
-
-    @property
-    def has_work_at_start(self) -> bool:
-        """Whether a snapshot would lack something if it preceded `start_action`."""
-        return bool(self.old_start_source) or len(self.start_action) > 1
 
     async def encode(self, request: Request, old_source: str = "") -> bytes:
         """Encode a request. An old guest also runs `old_source`."""

@@ -84,7 +84,7 @@ async def run_function(
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
     if isinstance(answers, str | dict):
         raise LocalError(f"`answers` must be a list with one answer for each question, not {answers!r:.80}")
-    async with Session(node, PRACTICALLY_INFINITE_SECONDS, spec, None) as session:
+    async with Session(node, spec) as session:
         await session.run(_SKIP_SNIPPET, values={"__seconds": 0.0}, timeout=PRACTICALLY_INFINITE_SECONDS)
         await session.import_built_ins([each for each in BUILT_IN_NAMES if each not in variables])
         driver = _Driver(session, answers)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
 from wetware.kept.node.ledger import Record
+from wetware.sandbox.session.launcher import Origin
 from wetware.tokens.templates import E2B_HOME, E2B_TEMPLATES
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ async def prepare_templates(registry: Registry, kept: KeptExtension, account: st
             template = await registry.template(account, name)
             if template.extras and not template.sandbox_spec.get("dirs"):  # it would lock a volume
                 record = Record(template=name, env={"HOME": E2B_HOME}, created=0.0)
-                await (await kept.keeper().launcher.launch(account, record, None, renewed=True)).stop()
+                (running, _), _ = await kept.keeper().launcher.launch(account, record, Origin())
+                await running.close()
         except WetwareError as error:  # its first sandbox loads them, or gets the error
             _log.info("cannot prepare the template %s: %s", name, error)

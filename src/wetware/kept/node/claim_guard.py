@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.kept.node.ledger import Claim, Ledger, Record
-    from wetware.sandbox.core.lifecycle import Lifecycle
     from wetware.work.node.node_lease import NodeLease
 
 __all__ = ["ClaimGuard"]
@@ -42,21 +41,27 @@ class ClaimGuard:
         ledger: Ledger,
         lease: NodeLease,
         claim: Claim,
-        life: Lifecycle,
         process: Callable[[], Process | None],
         on_lost: Callable[[], Awaitable[object]],
         on_confirmed: Callable[[Record], object],
     ) -> None:
         self.claim, self.process, self.thawed = claim, process, asyncio.Event()
         self.thawed.set()
-        self._ledger, self._lease, self._life = ledger, lease, life
+        self._ledger, self._lease = ledger, lease
+        self._is_closed = False
+        self._doubts = 0  # an answer of the store that was asked for before the last doubt may be outdated
         self._on_lost, self._on_confirmed = on_lost, on_confirmed
         self._frozen: list[Process] = []
         self._checking: asyncio.Task[None] | None = None
 
+    @property
+    def is_certain(self) -> bool:
+        """Whether the claim is neither in doubt nor lost."""
+        return self.thawed.is_set() and not self._is_closed
+
     def freeze(self) -> None:
         """Suspend the process and its descendants until the store has confirmed the claim."""
-        if self._life.freeze():
+        if not self._is_closed:
             self.thawed.clear()
             self._suspend()
             self.check()
@@ -72,13 +77,13 @@ class ClaimGuard:
 
     def check(self) -> None:
         """Check the claim in the background, until the store responds."""
-        self._life.doubt()
+        self._doubts += 1
         if self._checking is None or self._checking.done():
             self._checking = asyncio.create_task(self._check(), name="kept sandboxes")
 
     async def _check(self) -> None:
-        while self._life.has_claim:
-            check = self._life.begin_check()
+        while not self._is_closed:
+            check = self._doubts
             with contextlib.suppress(WetwareError):
                 try:
                     await self._lease.take()
@@ -87,17 +92,17 @@ class ClaimGuard:
                     self.close()  # `on_lost` may wait for a save, which would wait for the frozen process
                     await self._on_lost()
                     return
-                if self._life.confirm(check, has_lease=self._lease.is_confirmed):
+                if self._lease.is_confirmed and check == self._doubts and not self._is_closed:
                     while self._frozen:
                         self._frozen.pop().resume()
                     self.thawed.set()
                     self._on_confirmed(entry.record)
                     return
-            await asyncio.sleep(_RETRY_SECONDS if self._life.begin_check() == check else 0)
+            await asyncio.sleep(_RETRY_SECONDS if self._doubts == check else 0)
 
     def close(self) -> None:
         """Stop guarding, because the process is being ended. What is frozen never continues."""
-        self._life.lose_claim()
+        self._is_closed = True
         self.claim.new_lease = None
         while self._frozen:
             self._frozen.pop().kill()

@@ -50,6 +50,7 @@ class SharedCommand:
     ) -> None:
         self.box: AwakeSandbox | None = box
         self.client, self.info = client, info
+        self.pid = info.pid
         self.readers: WeakSet[Attachment] = WeakSet()
         self.writing, self.changed = asyncio.Lock(), asyncio.Condition()
         self.exit_code: int | None = None
@@ -58,11 +59,11 @@ class SharedCommand:
         self._streams = bytearray(), bytearray()
         self._dropped = [0, 0]
         self.exceeded: Limit | None = None
-        self._max_output = box.python.steps.limits.output if timeout else None
+        self._max_output = box.terms.steps.limits.output if timeout else None
         if timeout:
-            use.enter_context(box.python.steps.limiting(timeout, self._stop_at))
+            use.enter_context(box.terms.steps.limiting(timeout, self._stop_at))
         box.commands[info.pid] = self
-        box.begin_use()
+        box.owner.requests.begin_use()
         box.background(self._collect(box, use))
 
     @property
@@ -82,8 +83,9 @@ class SharedCommand:
         except WetwareError as error:
             self.failure = f": {error}"
         finally:
-            box.commands.pop(self.info.pid, None)
-            box.end_use()
+            if box.commands.get(self.pid) is self:  # after a restart, another command may have its pid
+                del box.commands[self.pid]
+            box.owner.requests.end_use()
             self.box = None
             async with self.changed:
                 self.changed.notify_all()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import math
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
@@ -20,7 +19,6 @@ from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.kv.named_blobs import NOT_REPLICATED
-from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Kept, Loss, LossKind, Receipt
 from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.schema import kept_capnp as wire
@@ -106,10 +104,8 @@ class _HeldSession(wire.HeldSession_Server):
         self._timeout = entry.record.timeout
         self._is_confirmed, self._stopping = False, asyncio.Event()
         self._receipt = Receipt.of(entry.record.losses.pending)  # its client has them from `hold`
-        life = Lifecycle(Saving.NEVER, math.inf, time.monotonic())  # its client decides all but the freezing
-        self._guard = self._keeper.guard(
-            self._claim, life, lambda: self._process, self._on_lost, self._on_stop
-        )
+        self._guard = self._keeper.new_guard(self._claim, lambda: self._process, self._on_lost)
+        self._keeper.guard(self._guard, self._on_stop)
 
     @property
     def _is_stopping(self) -> bool:

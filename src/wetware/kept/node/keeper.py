@@ -29,8 +29,9 @@ from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record,
 from wetware.kept.node.stranded import StrandedFiles, waking
 from wetware.kept.placement import CANNOT_WAKE, UNSUITABLE_NODE
 from wetware.kept.records import NoSandboxError
-from wetware.sandbox.core.lifecycle import Lifecycle, Saving
 from wetware.sandbox.core.losses import Receipt
+from wetware.sandbox.session.launcher import Launched, Origin
+from wetware.sandbox.session.place import Then
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
@@ -38,10 +39,9 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 
     from wetware.host.process import Process
-    from wetware.kept.node.interpreter import KeptInterpreter, Launcher
+    from wetware.kept.node.interpreter import Launcher, Terms
     from wetware.kept.node.ledger import Ledger
-    from wetware.sandbox.core.losses import Loss
-    from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.saved import Start
     from wetware.schema.kept_capnp import KeptSandbox
     from wetware.work.node.node_lease import NodeLease
 
@@ -117,19 +117,20 @@ class Keeper:
         while time.monotonic() < deadline:
             if (box := self.awake.get(address)) is not None:
                 await box.wait_for_abandoned_snippet()
-                if not box.python.alive:
-                    await box.report_exit()
+                await box.owner.recover()
             async with self.lock_of(address):
                 entry = await self.ledger.get(address)
                 if entry.record.name:
                     raise LocalError(
                         f"this is a named session: use `interpreter(keep={entry.record.name!r})`"
                     )
-                if (box := self.awake.get(address)) is not None and box.claim.token != entry.token:
+                if (
+                    box := self.awake.get(address)
+                ) is not None and box.place.guard.claim.token != entry.token:
                     with contextlib.suppress(FencedError):
                         await box.check()  # it regains its claim, or ends
                     continue
-                if wake and box is not None and box.python.needs_new_worker:
+                if wake and box is not None and box.owner.running.needs_new_worker:
                     await uninterrupted(box.sleep_if_unused())
                     if box.has_ended:
                         continue
@@ -185,24 +186,27 @@ class Keeper:
         except LimitError as error:  # another node may have space
             raise error.with_code(UNSUITABLE_NODE if error.limit == "blob-space" else "") from None
         # The process comes first, so that a refusal leaves no record.
-        python, entry, cid = await self._launch(address.account, record, start, renewed=True), None, ""
+        box, entry, cid = await self._start(Entry(address, record), Origin(start, renewed=True)), None, ""
         try:
             if start is not None:  # a blob of its own, with its own random seeds
-                snapshot = await python.snapshot()
-                python.mark_saved(snapshot)
+                snapshot = await box.snapshot()
+                box.owner.mark_saved(snapshot)
                 with saving():
                     cid = str(await self.ledger.sessions.store_provisionally(snapshot, address.account))
             else:
-                record = record.with_losses(*python.warnings)
-            record = replace(record, memory=python.memory_limit, saved=time.time() if cid else 0.0)
+                record = record.with_losses(*box.terms.warnings)
+            record = replace(
+                record, memory=box.place.process.fiber.limits.memory, saved=time.time() if cid else 0.0
+            )
             entry = await self._claim(Entry(address, record.with_timeout(record.timeout), cid=cid))
         finally:
             if entry is None:
-                await python.stop()
+                await box.end()
         if entry is None:
             await self.ledger.release_state(cid, address.account)
         else:
-            self._register(entry, python)
+            box.place.guard.claim.begin(entry.token)
+            self._register(entry, box)
         return entry
 
     async def _wake(self, asleep: Entry) -> AwakeSandbox | None:
@@ -211,9 +215,7 @@ class Keeper:
             return None
         try:
             with waking():
-                python = await self._launch(
-                    entry.address.account, entry.record, entry.cid or None, renewed=False
-                )
+                box = await self._start(entry, Origin(entry.cid or None))
         except BaseException:
 
             def undo(record: Record) -> Record:
@@ -222,19 +224,17 @@ class Keeper:
             with contextlib.suppress(WetwareError):  # it would hide the first error
                 await self.ledger.update_claimed(Claim(entry.address, entry.token), undo, release=True)
             raise
-        return self._register(entry, python, is_certain=lease is self.lease.held)
+        return self._register(entry, box, is_certain=lease is self.lease.held)
 
-    async def _launch(
-        self, account: str, record: Record, start: Start | None, *, renewed: bool
-    ) -> KeptInterpreter:
+    async def _launch(self, account: str, record: Record, origin: Origin) -> tuple[Launched, Terms]:
         """Start a process. If the account has no room, put its least recently used ones to sleep."""
-        launch = partial(self.launcher.launch, account, record, start, renewed=renewed)
+        launch = partial(self.launcher.launch, account, record, origin)
         tried: list[AwakeSandbox] = []
         while True:
             try:
                 return await self.gate.with_memory(launch)
             except NoBlobError as error:
-                if start is None:
+                if origin.start is None:
                     raise
                 remedy = "try again when all nodes are reachable, or kill the sandbox"
                 if (bucket := self.ledger.sessions.bucket) is not None and bucket.problem:
@@ -252,7 +252,7 @@ class Keeper:
             tried.append(box := min(unused, key=lambda each: each.life.last_used))
             async with box.lock:
                 with contextlib.suppress(WetwareError):  # another one is tried
-                    await box.save(sleep=True)
+                    await box.save(Then.SLEEP)
 
     async def wait_for_memory(self, address: Address) -> None:
         """Delay a step while the node is overdrawn, so that its sandbox can be put to sleep meanwhile."""
@@ -271,7 +271,11 @@ class Keeper:
         if self._closing or ((bucket := self.ledger.sessions.bucket) and bucket.problem):
             return []
         now = time.monotonic()
-        return [each for each in self.awake.values() if each.may_sleep and now > self._sleepless.get(each, 0)]
+        return [
+            each
+            for each in self.awake.values()
+            if each.owner.may_sleep and now > self._sleepless.get(each, 0)
+        ]
 
     def reclaim(self) -> asyncio.Task[None] | None:
         """Put the least recently used of all idle sandboxes to sleep. See `Reclaimer`."""
@@ -282,8 +286,8 @@ class Keeper:
             except TimeoutError:
                 return
             try:
-                if box.may_sleep:
-                    self.gate.memory.let_run(box.python.process())
+                if box.owner.may_sleep:
+                    self.gate.memory.let_run(box.place.process)
                     await box.sleep_if_unused()
                     if not box.life.save_error:  # otherwise the store has failed, and not the sandbox
                         self._sleepless[box] = time.monotonic() + _SLEEPLESS_SECONDS
@@ -295,48 +299,42 @@ class Keeper:
         box = min(idle, key=lambda each: each.life.last_used, default=None)
         return None if box is None else self._background(sleep(box))
 
-    def _register(self, entry: Entry, python: KeptInterpreter, *, is_certain: bool = True) -> AwakeSandbox:
+    async def _start(self, entry: Entry, origin: Origin) -> AwakeSandbox:
+        """Start a sandbox's process. Hold its lock until `_register`, or a save could come first."""
         address = entry.address
-        claim = Claim(address, entry.token, self.lease.take_checked)
 
         def on_end() -> None:
-            del self.awake[address]
+            if self.awake.get(address) is box:
+                del self.awake[address]
             self.unguard(guard)
 
         async def on_lost() -> None:
             async with box.lock:  # its own last save also removes the holder
                 await box.end()
 
+        claim = Claim(address, entry.token, self.lease.take_checked)
+        guard = self.new_guard(claim, lambda: box.place.process, on_lost, lambda: box.owner.set_timer())  # noqa: PLW0108 - no box yet
+        box: AwakeSandbox = AwakeSandbox(
+            self.ledger,
+            guard,
+            entry.record,
+            launch=partial(self._launch, address.account, entry.record),
+            lock=self.lock_of(address),
+            background=self._background,
+            on_end=on_end,
+        )
+        await box.owner.start(origin)
+        return box
+
+    def _register(self, entry: Entry, box: AwakeSandbox, *, is_certain: bool = True) -> AwakeSandbox:
         async def on_stop() -> str:
             async with box.lock:
                 return "" if box.has_ended else await box.force_sleep("its node was stopped")
 
-        async def restart(unsaved: SavedSession, loss: Loss) -> None:
-            record = await box.check()
-            try:
-                new = await self._launch(address.account, record, unsaved, renewed=False)
-            except WetwareError as error:  # with its code, a client might repeat the snippet that has run
-                raise error.with_code("") from None
-            try:
-                current = await self.ledger.update_claimed(claim, lambda each: each.with_losses(loss))
-            except BaseException:
-                await new.stop()
-                raise
-            await box.end()
-            successor = self._register(current, new)
-            successor.may_have_losses = new.has_unsaved_start = True
-            successor.begin_use()  # it has changes to save
-            successor.end_use()
-
-        life = Lifecycle(Saving.CHECKPOINTS, python.sleeps_after, time.monotonic())
-        guard = self.guard(claim, life, python.process, on_lost, on_stop, lambda: box.set_timer())  # noqa: PLW0108 - no box yet
-        python.thawed = guard.thawed
+        self.guard(box.place.guard, on_stop)
         if not (is_certain and self.lease.is_confirmed):
-            guard.freeze()
-        box = AwakeSandbox(
-            self.ledger, claim, python, life, self.lock_of(address), self._background, on_end, restart
-        )
-        self.awake[address], box.may_have_losses = box, bool(entry.record.losses.pending)
+            box.place.guard.freeze()
+        self.awake[entry.address] = box
         return box
 
     # --- the lease
@@ -350,25 +348,25 @@ class Keeper:
                 raise
         return await self.ledger.claim(entry, await self.lease.take())
 
-    def guard(
+    def new_guard(
         self,
         claim: Claim,
-        life: Lifecycle,
         process: Callable[[], Process | None],
         on_lost: Callable[[], Awaitable[None]],
-        on_stop: Callable[[], Awaitable[str]],
         on_thawed: Callable[[], None] = lambda: None,
     ) -> ClaimGuard:
-        """Guard a claim until `unguard`. `on_stop` saves its process, and returns the problem if it fails."""
+        """Return a guard for a claim under the lease of this node."""
 
         def on_confirmed(record: Record) -> None:
             on_thawed()
             if record.paused:  # while it had no holder
                 self.index.due.put_nowait(claim.address)
 
-        guard = ClaimGuard(self.ledger, self.lease, claim, life, process, on_lost, on_confirmed)
+        return ClaimGuard(self.ledger, self.lease, claim, process, on_lost, on_confirmed)
+
+    def guard(self, guard: ClaimGuard, on_stop: Callable[[], Awaitable[str]]) -> None:
+        """Guard a claim until `unguard`. `on_stop` saves its process, and returns the problem if it fails."""
         self._guards[guard] = on_stop
-        return guard
 
     def unguard(self, guard: ClaimGuard) -> None:
         """See `guard`."""
@@ -409,7 +407,7 @@ class Keeper:
         """Delete a sandbox. Raises `NoSandboxError`."""
         while not await self.ledger.delete(entry := await self.ledger.get(address, even_damaged=True)):
             pass
-        if (box := self.awake.get(address)) is not None and box.claim.token == entry.token:
+        if (box := self.awake.get(address)) is not None and box.place.guard.claim.token == entry.token:
             async with box.lock:
                 await box.end()
 
@@ -433,7 +431,7 @@ class Keeper:
         async with self.lock_of(address):
             entry = await self.ledger.find_or_clear(address)
             if entry is not None and entry.record.paused and (box := self.awake.get(address)) is not None:
-                await box.save(sleep=True, pause=True, force="it was paused")
+                await box.save(Then.PAUSE, force="it was paused")
             elif entry is None or not entry.record.expires:
                 self.index.remind(address, None)
             elif entry.seconds_left:
@@ -442,7 +440,7 @@ class Keeper:
                 record = entry.record.without_holder()
                 await self.ledger.write(entry, record.with_timeout(record.timeout))
             elif (box := self.awake.get(address)) is not None:
-                await box.save(sleep=True, pause=True, force="its timeout ended")
+                await box.save(Then.PAUSE, force="its timeout ended")
             elif entry.holder in ("", self.ledger.me) and not entry.record.name:
                 await self.ledger.write(entry, entry.record.as_paused(), release=True)
 

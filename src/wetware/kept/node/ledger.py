@@ -35,6 +35,7 @@ from wetware.kept.node.access import NAMED_MARK
 from wetware.kept.node.timeouts import Timeouts
 from wetware.kept.records import (
     NoSandboxError,
+    SandboxBusyError,
     SandboxInfo,
     SandboxOptions,
     StateLostError,
@@ -92,10 +93,15 @@ class FencedError(BrokenError):
 
 @contextlib.contextmanager
 def saving() -> Iterator[None]:
-    """Report a failure of the disk or of memory as a `BrokenError`, without the node's paths."""
+    """Report a failure of the disk or of memory as a `BrokenError`, without the node's paths.
+
+    Threads or subprocesses that prevent a snapshot give a `SandboxBusyError`.
+    """
     try:
         yield
     except (OSError, LocalError) as error:
+        if getattr(error, "error_code", "") == SandboxBusyError.error_code:
+            raise SandboxBusyError(SandboxBusyError.PREFIX + str(error).partition(": ")[2]) from None
         if not isinstance(cause := error.__cause__ if isinstance(error, LocalError) else error, OSError):
             raise
         problem = f"cannot save the sandbox: {cause.strerror}; check the node's disk"
@@ -125,16 +131,20 @@ class Claim:
     """The right to answer for a sandbox and to save it.
 
     Attributes:
-        token: The fencing token. It changes when the claim is regained.
+        token: The fencing token. It is 0 until the claim is made, and changes when it is regained.
         new_lease: Returns a lease with which to regain the claim; None if it has no state to continue.
     """
 
     def __init__(
         self, address: Address, token: int, new_lease: Callable[[], Awaitable[HeldLease]] | None = None
     ) -> None:
-        self.address, self.token, self.new_lease = address, token, new_lease
+        self.address, self.new_lease = address, new_lease
         self.regaining = asyncio.Lock()
-        self._first_token = token
+        self.begin(token)
+
+    def begin(self, token: int) -> None:
+        """Record that the claim is made."""
+        self.token = self._first_token = token
 
     def sign(self, record: Record) -> Record:
         """Mark a record as this claim's. A save by an earlier version keeps the mark, but outdates it."""

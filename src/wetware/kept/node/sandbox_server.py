@@ -30,7 +30,10 @@ from wetware.kept.node.stranded import READ_OPERATIONS, waking
 from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
 from wetware.sandbox.core.losses import Losses, Receipt
+from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet
+from wetware.sandbox.running import end_of_output
+from wetware.sandbox.session.place import Then
 from wetware.schema import kept_capnp as wire
 from wetware.spawn.process_info import exit_reason_fields
 
@@ -39,6 +42,7 @@ if TYPE_CHECKING:
 
     from wetware.kept.node.access import Access
     from wetware.sandbox.result import Result
+    from wetware.sandbox.session.running_interpreter import RunningInterpreter
     from wetware.sandbox.snapshots.saved import Start
     from wetware.schema import sandbox_capnp
 
@@ -89,8 +93,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             async with self._access.keeper().locate(self._address, wake=True, known=self._known) as found:
                 assert not isinstance(found, Entry), "it was woken"
                 if isinstance(found, AwakeSandbox):
-                    found.begin_use()
-                    stack.callback(found.end_use)
+                    found.owner.requests.begin_use()
+                    stack.callback(found.owner.requests.end_use)
             try:
                 async with self._sending_errors():
                     yield found
@@ -134,9 +138,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         while True:
             async with keeper.locate(self._address, wake=False) as found:
                 if isinstance(found, AwakeSandbox):
-                    await uninterrupted(
-                        found.save(sleep=True, pause=True, force="it was paused" if force else "")
-                    )
+                    await uninterrupted(found.save(Then.PAUSE, force="it was paused" if force else ""))
                     return {"changed": True}
                 if not isinstance(found, Entry):
                     return {"changed": (await found.pause(force=force)).changed}
@@ -180,7 +182,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 start, record = entry.cid or None, entry.record
             elif isinstance(found, AwakeSandbox):
                 start = await uninterrupted(found.snapshot())
-                record = replace(await found.check(), snippets=found.python.snippets)
+                record = replace(await found.check(), snippets=found.life.snippets)
             elif isinstance(found, Entry):
                 start, record = found.cid or None, found.record.without_holder()
             else:
@@ -242,20 +244,20 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                             decoding(variables or b"{}"), len(variables), None, self._access.account
                         )
                         text = (env_code if environment else code).decode(errors="surrogatepass")
-                        running = box.python.run(
+                        request = await request_of(
                             Snippet(text, quiet=quiet, step_environment=step),
                             stdin=given,
                             values=dict(cast("dict[str, object]", decoded)),
                             files={
                                 name.decode(errors="surrogatepass"): each for name, each in contents.items()
                             },
-                            timeout=box.python.allowed_seconds(seconds),
+                            account=self._access.account,
                         )
                     except (ValueError, TypeError, RecursionError):
                         raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
-                    with box.python.steps.running():
-                        result = await (box.python.streaming(running, relay.add) if output else running)
-                    losses = await box.losses_after_snippet()
+                    with box.terms.steps.running(), relay.following(box.owner.running):
+                        result = await box.owner.run(request, box.terms.steps.allowed_seconds(seconds))
+                    losses = await box.record_warnings()
             await relay.finish()
         fields = await _outcome_fields(result, losses, self._access.account)
         await self._sending(losses.old_report)
@@ -307,7 +309,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         async with self._use() as box:
             if isinstance(box, AwakeSandbox):
                 await box.report_loss(self._known)  # or the rest of an upload would go to an earlier state
-                async with box.python.connect() as connection:
+                async with box.owner.running.connect() as connection:
                     reply = await connection.sandbox.file(**request)
                 await box.check()
             else:
@@ -341,7 +343,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         ) -> sandbox_capnp.Sandbox_StartResults_Fields:
             async with use:
                 check_unread_output(self._access.state.commands)
-                reply = await (await use.enter_async_context(box.python.connect())).sandbox.start(**request)
+                connection = await use.enter_async_context(box.owner.running.connect())
+                reply = await connection.sandbox.start(**request)
                 if reply.errno:
                     return {"errno": reply.errno, "problem": reply.problem}
                 info = describe_command(reply.pid, words, bytes(cwd), variables)
@@ -352,7 +355,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             return {
                 "command": attachment,
                 "pid": reply.pid,
-                "step_output": box.python.output_limit if timeout else 0,
+                "step_output": connection.meter.max_output if timeout else 0,
             }
 
         await self._keeper.wait_for_memory(self._address)
@@ -404,10 +407,30 @@ class _OutputRelay(wire.OutputSink_Server):
     async def write(self, *, stdout: memoryview, stderr: memoryview, context: object) -> None:
         await self._sink.write(stdout=stdout, stderr=stderr)
 
-    def add(self, stdout: bytes, stderr: bytes) -> None:
-        self._unsent[0].extend(stdout)
-        self._unsent[1].extend(stderr)
-        self._sending = self._sending or asyncio.create_task(self._send())
+    @contextlib.contextmanager
+    def following(self, running: RunningInterpreter) -> Iterator[None]:
+        """Send the new output of the block's snippet whenever that waits."""
+        steps = running.steps
+        passed = [0, 0]
+
+        def pass_on() -> None:
+            for number, stream in enumerate(
+                (steps.streams.output, steps.streams.errors) if running.is_ready else ()
+            ):
+                end = end_of_output(stream, steps.token.encode(), passed[number])
+                part = stream[
+                    passed[number] : min(end, passed[number] + steps.meter.max_output - sum(passed))
+                ]
+                self._unsent[number].extend(part)
+                passed[number] += len(part)
+            if any(self._unsent):
+                self._sending = self._sending or asyncio.create_task(self._send())
+
+        steps.streams.on_wait = pass_on if self._sink else None
+        try:
+            yield
+        finally:
+            steps.streams.on_wait = None
 
     async def _send(self) -> None:
         with contextlib.suppress(WetwareError):  # nothing more is sent, and the outcome has the rest

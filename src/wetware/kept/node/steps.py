@@ -35,17 +35,21 @@ class Steps:
     Args:
         limits: The template's step limits.
         caps_commands: Whether their deadline also shortens a command's timeout. The default one does not.
-        process: Returns the sandbox's process.
+        process: The sandbox's process.
     """
 
-    def __init__(self, limits: Limits, process: Callable[[], Process], *, caps_commands: bool) -> None:
+    def __init__(self, limits: Limits, process: Process, *, caps_commands: bool) -> None:
         self.limits, self._process, self._caps_commands = limits, process, caps_commands
         self._shares: list[_Share] = []
         self._counted = 0.0
 
+    def allowed_seconds(self, asked: float | None) -> float | None:
+        """Return the timeout of a snippet. A request cannot exceed the template's deadline."""
+        return asked if asked is None or self.limits.deadline is None else min(asked, self.limits.deadline)
+
     def _count(self) -> None:
         if self.limits.cpu is not None:
-            before, self._counted = self._counted, self._process().cpu_and_memory()[0]
+            before, self._counted = self._counted, self._process.cpu_and_memory()[0]
             if self._shares:
                 self._shares[-1].seconds += self._counted - before
 
@@ -68,7 +72,7 @@ class Steps:
 
         async def watch_time() -> None:
             expiry: asyncio.Queue[Limit] = asyncio.Queue()
-            with contextlib.closing(RunClock(self._process(), seconds, expiry.put_nowait)):
+            with contextlib.closing(RunClock(self._process, seconds, expiry.put_nowait)):
                 await stop(await expiry.get())
 
         async def measure() -> tuple[float, int]:

@@ -1,7 +1,6 @@
-"""Decides when a session is saved, sleeps, is frozen and restarted, and what its user is told.
+"""Decides when a session is saved, sleeps or expires, and what its user is told of a restart.
 
-Interpreters, agents' sessions and kept sandboxes report events, and carry out the actions. Times are seconds
-on a monotonic clock.
+`session/owner.py` reports the events, and carries out the actions. Times are seconds on a monotonic clock.
 
 Invariants:
 
@@ -10,11 +9,10 @@ Invariants:
    variables, unless a command runs; the save takes the next snippet's turn.
 3. It counts as unchanged only if no request has overlapped its last save.
 4. A failed save is tried again at growing intervals, and its user is warned once.
-5. Files that cannot be stored are never put to sleep: only a running session can make them fit.
-6. It runs only while its claim is certain, and never again once that is lost.
-7. Each end of its process gives exactly one loss.
+5. Each end of its process gives exactly one loss.
+6. Only its methods assign its fields.
 
-Tests: `tests/kept/test_simulated_sandboxes.py`, `tests/sandbox/test_lifecycle.py`.
+Tests: `tests/sandbox/test_lifecycle.py`, and those of the owner.
 """
 
 from __future__ import annotations
@@ -35,8 +33,6 @@ __all__ = [
     "Action",
     "Activity",
     "Lifecycle",
-    "Recovery",
-    "Rescue",
     "Save",
     "Saving",
     "State",
@@ -53,14 +49,10 @@ PUBLISH_SECONDS: Final = 5.0
 
 
 class State(Enum):
-    """Whether a session has a process, and what that may do."""
+    """Whether a session has a process."""
 
     NEW = auto()
     AWAKE = auto()
-    FROZEN = auto()
-    """Its process is suspended, because another node may have taken it over."""
-    FENCED = auto()
-    """Its claim has ended, and so must its process."""
     ASLEEP = auto()
     """It has no process, and its next use starts one."""
     CLOSED = auto()
@@ -96,12 +88,16 @@ class Activity(NamedTuple):
         commands: Whether a command runs.
         connections: Whether it has an open socket, which sleeping would break.
         overlaps: Whether requests may continue during this save.
+        is_frozen: Whether its process is suspended, because another node may have taken it over.
+        has_died: Whether its process has ended.
     """
 
     snippets: bool = False
     commands: bool = False
     connections: bool = False
     overlaps: bool = False
+    is_frozen: bool = False
+    has_died: bool = False
 
 
 class Save(NamedTuple):
@@ -111,28 +107,14 @@ class Save(NamedTuple):
     was_used: bool
 
 
-class Rescue(Enum):
-    """What has become of the files of a process that has ended."""
-
-    KEPT = auto()
-    UNSTORED = auto()
-    """They are in memory, but the store has refused them."""
-    LOST = auto()
-
-
-class Recovery(NamedTuple):
-    """How a session continues: what its user is told, and whether a process must start at once."""
-
-    loss: Loss
-    restarts_now: bool
-
-
 class Lifecycle:
     """The state machine of one session.
 
     Attributes:
         state, saving: See their classes.
         idle: The seconds without a request after which it sleeps or expires.
+        survives_crashes: Whether a process that ends is replaced. Otherwise, the session ends with it.
+        snippets: The number of snippets that it has run, for tracebacks.
         uses: The number of requests and commands in progress.
         last_used: When the last of them ended.
         changed_at: When its oldest unsaved change was made; None if there is none.
@@ -142,18 +124,34 @@ class Lifecycle:
         restarts: How often its process has been replaced with a loss of variables.
     """
 
-    def __init__(self, saving: Saving, idle: float, now: float, state: State = State.AWAKE) -> None:
-        self.state, self.saving, self.idle = state, saving, idle
-        self.uses, self.last_used = 0, now
+    def __init__(
+        self, saving: Saving, idle: float, *, survives_crashes: bool = False, snippets: int = 0
+    ) -> None:
+        self.state, self.saving, self.idle = State.NEW, saving, idle
+        self.survives_crashes = survives_crashes
+        self.snippets = snippets
+        self.uses, self.last_used = 0, 0.0
         self.changed_at: float | None = None
         self.save_error = ""
         self.losses, self.restarts = Losses(), 0
-        self._files_due = now + CHECKPOINT_SECONDS
-        self._publish_at = math.inf
+        self._files_due = self._publish_at = math.inf
         self._retry_at = self._retry_seconds = 0.0
         self._has_save_failed = False  # in this round
         self.has_rescued_files = False
-        self._doubts = self._last_restart = 0
+        self._last_restart = 0
+
+    def set_idle(self, seconds: float) -> None:
+        """Change `idle`."""
+        self.idle = seconds
+
+    def survive_crashes(self) -> None:
+        """Set `survives_crashes`, before the first request."""
+        self.survives_crashes = True
+
+    @property
+    def needs_files(self) -> bool:
+        """Whether a later process may want the files of one that has crashed. Keeping them costs memory."""
+        return self.survives_crashes or self.saving is not Saving.NEVER
 
     # --- requests
     def begin_use(self, now: float) -> None:
@@ -164,8 +162,16 @@ class Lifecycle:
     def end_use(self, now: float) -> None:
         """See `begin_use`."""
         self.uses -= 1
-        if not self.uses:
-            self.last_used = now
+        self.touch(now)
+
+    def touch(self, now: float) -> None:
+        """Start its idle time again."""
+        self.last_used = now
+
+    def count_snippet(self) -> int:
+        """Return the number of a new snippet."""
+        self.snippets += 1
+        return self.snippets
 
     def note_change(self, now: float) -> None:
         """Record that its state may differ from its last save."""
@@ -178,14 +184,20 @@ class Lifecycle:
     def next_deadline(self, activity: Activity) -> float:
         """Return when `next_action` has something to do, unless another event comes first."""
         due = math.inf if activity.snippets else self._variables_due(activity)
-        if self.saving is Saving.CHECKPOINTS and self.state is State.AWAKE:
+        if self._has_checkpoints(activity):
             return min(due, self._files_due, self._publish_at)
         return due
 
-    def _variables_due(self, activity: Activity) -> float:
+    def _has_checkpoints(self, activity: Activity) -> bool:
+        return self.saving is Saving.CHECKPOINTS and self.state is State.AWAKE and not activity.is_frozen
+
+    def _can_capture(self, activity: Activity) -> bool:
         # A frozen process cannot prepare for a snapshot, and the attempt would report a failing save.
+        return self.state is State.AWAKE and not (activity.is_frozen or activity.has_died)
+
+    def _variables_due(self, activity: Activity) -> float:
         is_held = self.state is State.ASLEEP and self.has_rescued_files and self.saving is Saving.NEVER
-        if self.state is not State.AWAKE and not is_held:
+        if not (self._can_capture(activity) or is_held):
             return math.inf
         due = math.inf if self.uses else self.last_used + self.idle
         if self.saving is Saving.CHECKPOINTS and self.changed_at is not None and not activity.commands:
@@ -198,7 +210,9 @@ class Lifecycle:
 
     def may_sleep(self, now: float, activity: Activity) -> bool:
         """Return whether it can sleep before it is idle, without ending or delaying anything."""
-        return self.state is State.AWAKE and not (self.uses or activity.connections) and now >= self._retry_at
+        return (
+            self._can_capture(activity) and not (self.uses or activity.connections) and now >= self._retry_at
+        )
 
     def next_action(self, now: float, activity: Activity, after: Action | None = None) -> Action | None:
         """Return the next action of a round, given the previous one. Report each one's outcome first.
@@ -210,7 +224,7 @@ class Lifecycle:
             is_due = not activity.snippets and self.is_save_due(now, activity)
             if is_due and (action := self._save_or_sleep(now, activity)):
                 return action
-        if self.saving is Saving.CHECKPOINTS and self.state is State.AWAKE:
+        if self._has_checkpoints(activity):
             for action, due in (Action.SAVE_FILES, self._files_due), (Action.PUBLISH, self._publish_at):
                 if action > (after or 0) and now >= due:
                     return action
@@ -273,6 +287,8 @@ class Lifecycle:
         """Report that an action has failed; with `is_busy`, only because of running work."""
         if self.saving is not Saving.CHECKPOINTS:
             self.last_used = now  # it is tried again after the same idle time
+            if not is_busy:  # or each request that wants a new process would try a whole save
+                self._back_off(now)
         elif action is Action.PUBLISH:
             self._publish_at = now + PUBLISH_SECONDS
         elif action is Action.SAVE_FILES:
@@ -286,38 +302,6 @@ class Lifecycle:
     def _back_off(self, now: float) -> None:
         self._retry_seconds = min(2 * self._retry_seconds or 1.0, CHECKPOINT_SECONDS)
         self._retry_at = now + self._retry_seconds
-
-    # --- its claim
-    def doubt(self) -> None:
-        """Record that the store must be asked again. An answer that is under way may be outdated."""
-        self._doubts += 1
-
-    def freeze(self) -> bool:
-        """Record that another node may have taken it over. Return whether its process must be suspended."""
-        self.doubt()
-        if self.state is State.AWAKE:
-            self.state = State.FROZEN
-        return self.state is State.FROZEN
-
-    def begin_check(self) -> int:
-        """Return the token for `confirm`, before the store is asked."""
-        return self._doubts
-
-    def confirm(self, check: int, *, has_lease: bool) -> bool:
-        """Record that the store still has its claim. Return whether that settles all doubts."""
-        if is_certain := has_lease and check == self._doubts and self.has_claim:
-            self.state = State.AWAKE
-        return is_certain
-
-    @property
-    def has_claim(self) -> bool:
-        """Whether its process may run, now or after `confirm`."""
-        return self.state in (State.AWAKE, State.FROZEN)
-
-    def lose_claim(self) -> None:
-        """Record that its process must never run again."""
-        if self.has_claim:
-            self.state = State.FENCED
 
     # --- its process
     def fell_asleep(self) -> None:
@@ -334,8 +318,16 @@ class Lifecycle:
             # The store knows better what is left.
             self.report(loss if own is None else replace(own, kept=loss.kept, saved=loss.saved))
         self.last_used, self.has_rescued_files, self._last_restart = now, False, 0
+        self._files_due = now + CHECKPOINT_SECONDS
+        if self.saving is not Saving.CHECKPOINTS:  # its snippets are not counted as changes
+            self.note_change(now)
         if self.state is not State.CLOSED:
             self.state = State.AWAKE
+
+    @property
+    def has_crashed(self) -> bool:
+        """Whether its last process has ended with a loss, and no other has started since."""
+        return bool(self._last_restart)
 
     def _take_back_restart(self) -> Loss | None:
         """Remove the loss from the end of its last process, unless that is already reported."""
@@ -343,17 +335,22 @@ class Lifecycle:
         self.acknowledge(own)
         return own[0] if own else None
 
-    def recovery(self, files: Rescue, cause: str, *, has_saved_variables: bool) -> Recovery:
-        """Decide how it continues after its process has ended. A requested restart has no `cause`."""
-        if files is Rescue.LOST:
-            kept = Kept.NOTHING if self.saving is Saving.NEVER else Kept.LAST_SAVE
-        else:
-            kept = Kept.FILES_AND_SAVED_VARIABLES if has_saved_variables else Kept.FILES
-        loss = Loss(LossKind.RESTART if cause else LossKind.REQUESTED_RESTART, kept, cause)
-        return Recovery(loss, restarts_now=files is Rescue.UNSTORED)
+    def loss_of(self, cause: str, kept: Kept | None) -> Loss:
+        """Return the loss from the end of its process. `kept` is None if the files have not survived."""
+        kept = kept or (Kept.NOTHING if self.saving is Saving.NEVER else Kept.LAST_SAVE)
+        return (
+            Loss(LossKind.RESTART, kept, cause)
+            if self.survives_crashes
+            else Loss(LossKind.REQUESTED_RESTART, kept)
+        )
+
+    def restarted(self, now: float) -> None:
+        """Record that it has woken at once, with files that are not stored."""
+        self.restarts += 1
+        self.note_change(now)
 
     def recovered(self, loss: Loss) -> None:
-        """Record a `recovery` whose session continues with this object."""
+        """Record that its process has ended with a loss, and that its next use starts another."""
         self.report(loss)
         self.restarts += 1
         self._last_restart = self.losses.last if loss.kind is LossKind.RESTART else 0
@@ -364,7 +361,16 @@ class Lifecycle:
     def lost_files(self, cause: str) -> None:
         """Record that the state from which its next process was to start is gone."""
         self._take_back_restart()
-        self.recovered(self.recovery(Rescue.LOST, cause, has_saved_variables=False).loss)
+        self.recovered(self.loss_of(cause, None))
+
+    def lost_node(self) -> None:
+        """Record that it must continue on another node."""
+        if self.saving is Saving.NEVER:
+            if self._take_back_restart() or self.state is State.AWAKE or self.has_rescued_files:
+                self.lost_files("its node was lost")
+        # A node that stops saves the process that it ends, so only the next node knows what is lost.
+        elif self._take_back_restart() or self.state is State.AWAKE:
+            self.fell_asleep()
 
     def close(self) -> None:
         """Record that it takes no more requests."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from wetware.errors import LocalError
 from wetware.process.reasons import RESTART
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.process.entry import Entry
-    from wetware.sandbox.snapshots.saved import SessionLimits
+    from wetware.sandbox.snapshots.saved import SavedSession, SessionLimits
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.component.handles import Handles
     from wetware.wasm.wasi2.file_tree import FileTree
@@ -105,9 +105,15 @@ class LocalFiles:
         snapshot.step_limits = self._limits.step
         return snapshot
 
-    def is_saved(self, snapshot: LoadedSession) -> bool:
+    def mark_saved(self, snapshot: SavedSession) -> None:
+        """See `CurrentFiles`."""
+        self.saved = cast("LoadedSession", snapshot)
+
+    def is_saved(self, snapshot: SavedSession) -> bool:
         """Return whether a snapshot has the files of the last save."""
         if self.saved is not None and self.saved.has_memory != snapshot.has_memory:
             return False
         before = NO_FILES if self.saved is None else self.saved.files
-        return snapshot.files.with_unlinked_of(NO_FILES) == before.with_unlinked_of(NO_FILES)
+        return cast("LoadedSession", snapshot).files.with_unlinked_of(NO_FILES) == before.with_unlinked_of(
+            NO_FILES
+        )

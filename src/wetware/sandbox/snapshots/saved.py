@@ -89,6 +89,12 @@ class CurrentFiles(Protocol):
     async def snapshot(self) -> SavedSession:
         """Return them with the variables of the last save, if any. The process must have ended."""
 
+    def is_saved(self, snapshot: SavedSession, /) -> bool:
+        """Return whether a snapshot is known to have the files of the last save."""
+
+    def mark_saved(self, snapshot: SavedSession, /) -> None:
+        """Record that a snapshot is now the last save."""
+
 
 class Sessions(Protocol):
     """The interface through which an interpreter uses a node's saved sessions."""

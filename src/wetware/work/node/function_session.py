@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Self
 
-from wetware.sandbox.interpreter import Interpreter
+from wetware.sandbox.guest_protocol import request_of
+from wetware.sandbox.session.launcher import Launcher, Origin
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.interpreter_spec import InterpreterSpec
+    from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.session_store import SessionStore
+    from wetware.sandbox.spawner import Spawner
     from wetware.services.blobs.core.blob_cid import BlobCid
 
 __all__ = ["PRACTICALLY_INFINITE_SECONDS", "SLEEP_MARKER", "Session"]
@@ -19,15 +25,40 @@ PRACTICALLY_INFINITE_SECONDS: Final = 1e9
 SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/functions.py`
 
 
-class Session(Interpreter):
-    """The Python interpreter session in which a durable function runs."""
+class Session:
+    """The interpreter of one step of a durable function. The function's runner saves and restarts it.
 
-    async def _start_process(self) -> None:
-        self.modes = {"keep_modules": True}  # its code must not change while it runs
-        await super()._start_process()
-        self._is_starting = False  # a step's CPU time need not exclude the start, which saves a snippet
-        if self._start is not None:
-            self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
+    Args:
+        node, spec: See `Interpreter`.
+        start: The CID of the function's saved state; None for its first step.
+    """
+
+    def __init__(self, node: Spawner, spec: InterpreterSpec, start: str | None = None) -> None:
+        self._launcher = Launcher(node, spec)
+        self._launcher.modes = {"keep_modules": True}  # its code must not change while it runs
+        self._start = start
+        # Snippet 1 defines the function, and tracebacks find its source by that number.
+        self._count = 0 if start is None else 1
+
+    async def __aenter__(self) -> Self:
+        self._running, _ = await self._launcher.launch(Origin(self._start, takes_inputs=True))
+        self._running.is_ready = True  # a step's CPU time need not exclude the start, which saves a snippet
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self._running.close()
+
+    @property
+    def ended(self) -> ExitReason | None:
+        """The exit reason of the process, or None while it runs."""
+        return self._running.steps.ended
+
+    async def run(self, source: str, *, values: Mapping[str, object] | None = None, timeout: float) -> Result:  # noqa: ASYNC109 - it interrupts the snippet
+        """Run a snippet, like `Interpreter.run`."""
+        self._running.check_alive()
+        self._count += 1
+        request = await request_of(source, values=values)
+        return await self._running.run(request | {"name": f"<snippet {self._count}>"}, timeout)
 
     async def import_built_ins(self, names: list[str]) -> None:
         """Import the built-in helpers before the function's source runs, so the source can redefine them."""
@@ -39,16 +70,18 @@ class Session(Interpreter):
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session, and protect it from eviction until a record in the key-value store refers to it.
 
-        Raises the errors of `save`.
+        Raises the errors of `Interpreter.save`.
         """
         # A node of an earlier release may run the next turn.
-        return await sessions.store_provisionally(await self._capture_state(), account, previous, packs=False)
+        return await sessions.store_provisionally(
+            await self._running.snapshot(), account, previous, packs=False
+        )
 
     async def kill(self, reason: ExitReason) -> None:
         """End the process without running its cleanup. A running snippet returns its output so far."""
-        await self._kill(reason)
+        await self._running.steps.end(reason)
 
     def last_sleep_source_line(self) -> str:
         """Return the source location of the function's latest long `time.sleep` call, or "" if none."""
-        found = [] if self._process is None else SLEEP_MARKER.findall(self._streams.errors)
+        found = SLEEP_MARKER.findall(self._running.steps.streams.errors)
         return found[-1].decode(errors="replace") if found else ""

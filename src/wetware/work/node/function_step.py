@@ -146,7 +146,7 @@ class FunctionExecutionStep(StepRecords):
             self._place.account,
             lambda: seconds_since_last_success(self._runs, time.time()),
         )
-        return Session(spawner, PRACTICALLY_INFINITE_SECONDS, spec, self._state.cid or None)
+        return Session(spawner, spec, self._state.cid or None)
 
     async def _check_can_start(self) -> None:
         """Check that a postponed function could start on this node, without resuming it.

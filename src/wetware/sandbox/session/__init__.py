@@ -1,0 +1,1 @@
+"""The three parts of a session: its running interpreter, its owner, and the place of its saved state."""

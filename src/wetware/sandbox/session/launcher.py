@@ -1,0 +1,222 @@
+"""Starts the processes of one session, from its options and a saved state."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import TYPE_CHECKING, NamedTuple, cast
+
+from wetware.base.installation import INSTALLER_NAME
+from wetware.errors import BrokenError
+from wetware.host.process import Process
+from wetware.sandbox import old_guests
+from wetware.sandbox.agent_limits import with_agent_defaults
+from wetware.sandbox.call_places import CallPlace
+from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
+from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS, InterpreterSpec, check_session_arguments
+from wetware.sandbox.pool_processes import apply_pool_processes
+from wetware.sandbox.replies import encode_inputs, new_token, served_account
+from wetware.sandbox.run import (
+    DEFAULT_DEADLINE_SECONDS,
+    export_capabilities,
+    initial_request,
+    snippet_runner_for,
+)
+from wetware.sandbox.session.running_interpreter import RunningInterpreter
+from wetware.sandbox.snapshots.saved import SavedSession, SessionLimits
+from wetware.sandbox.step_limits import checked_step_limits, step_values
+from wetware.sandbox.step_meter import StepMeter
+from wetware.sandbox.step_runner import StepRunner
+from wetware.sandbox.tracing import trace_calls
+from wetware.wasm.limits import Limits
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+
+    from wetware.base.limit_table import LimitSpec
+    from wetware.base.snippet_request import Request
+    from wetware.sandbox.core.losses import Loss
+    from wetware.sandbox.installer import Installer
+    from wetware.sandbox.snapshots.saved import Start
+    from wetware.sandbox.spawner import Runnable, Spawner, StartSpec
+
+__all__ = ["Launched", "Launcher", "Origin"]
+
+
+class Origin(NamedTuple):
+    """What a process starts from.
+
+    Attributes:
+        start: The saved state; None for a new session.
+        renewed: Whether to reseed the random number generators.
+        takes_inputs: Whether it gets the options' `values`, `files` and `env`, although it has variables.
+        losses: Those that the saved state shows.
+    """
+
+    start: Start | None = None
+    renewed: bool = False
+    takes_inputs: bool = False
+    losses: Sequence[Loss] = ()
+
+
+Launched = tuple[RunningInterpreter, SavedSession | None]
+"""A new process, and the saved state that it has started from."""
+
+
+class Launcher:
+    """The options of a session. Raises `LocalError` if one is invalid.
+
+    Attributes:
+        node, spec: See `Interpreter`.
+        modes: The flags of the first request, and the `directory` of a new interpreter.
+        is_for_agent: Whether its default limits are those of `agent_limits.py`.
+        resumed_limits: Returns the limits of a resumed session, given those of `spec`.
+        env: The variables of its commands. A saved session has only Python's own `os.environ`.
+        secret_names: Those of them that hold secrets.
+        find_local: Returns the latest process if that is behind a leash, but runs in this program.
+        installer: Serves its pip.
+    """
+
+    def __init__(self, node: Spawner, spec: InterpreterSpec) -> None:
+        check_session_arguments(spec, InterpreterSpec, "interpreter")
+        checked_step_limits(spec.get("step_limits"))
+        self.node = node
+        self.spec = spec
+        self.modes: Request = {}
+        self.is_for_agent = False
+        self.resumed_limits: Callable[[SavedSession, Limits | LimitSpec | None], Limits] = (
+            SavedSession.narrowed
+        )
+        self.env = cast("Mapping[str, str] | None", self._spawn_options().get("env"))
+        self.secret_names: Collection[str] = ()
+        self.find_local: Callable[[], Process | None] = lambda: None
+        self._given_limits = Limits.of(spec.get("limits"))
+        self._call_place = CallPlace(call_in) if (call_in := spec.get("call_in")) else None
+        self.installer: Installer | None = None
+        if installable := spec.get("installable"):
+            from wetware.sandbox.installer import Installer  # slow to import
+
+            self.installer = Installer(installable)
+
+    def _spawn_options(self) -> dict[str, object]:
+        options = {
+            key: self.spec.get(key) for key in self.spec.keys() - {"step_limits", "installable", "call_in"}
+        }
+        apply_pool_processes(options)
+        return options
+
+    def _limits_from(self, start: SavedSession | None) -> Limits:
+        limits = self._given_limits if start is None else self.resumed_limits(start, self.spec.get("limits"))
+        if not self.is_for_agent:
+            return limits
+        saved = None if start is None else start.limits
+        return with_agent_defaults(limits, self._given_limits.given, self.node.max_limits, saved)
+
+    async def launch(self, origin: Origin) -> Launched:
+        """Start a process. It gets the files of a state without variables only with `keep_files`."""
+        start = None if origin.start is None else await self.node.sessions.find(origin.start)
+        running = await self._spawn(origin, start, with_modules=True)
+        running = running or await self._spawn(origin, start, with_modules=False)
+        assert running is not None, "only native modules make it give up"
+        running.watch_cpu(DEFAULT_DEADLINE_SECONDS)
+        return running, start
+
+    async def _spawn(
+        self, origin: Origin, start: SavedSession | None, *, with_modules: bool
+    ) -> RunningInterpreter | None:
+        """Start a process. Return None if the native modules among its files have ended it."""
+        node = self.node
+        limits = self._limits_from(start)
+        resumed = start if start is not None and start.has_memory else None
+        options = self._spawn_options() | {"limits": replace(limits, output=None)}
+        if self._call_place is not None:
+            options["capabilities"] = self._call_place.apply(self.spec.get("capabilities"))
+        if resumed is not None and not origin.takes_inputs:
+            options = {key: options[key] for key in options.keys() - NEW_SESSION_ARGUMENTS}
+        elif start is not resumed:
+            options.pop("files", None)  # the saved ones replace them
+        calls = trace_calls(options)
+        guest = GuestProtocol(self.modes, served_account(node))
+        first = await self._first_request(guest, options, resumed, renewed=origin.renewed)
+        if resumed is not None:
+            program = plain = await node.sessions.program(resumed, limits)
+        else:
+            program = plain = await snippet_runner_for(node, options)
+            if start is not None and with_modules:
+                program = await node.sessions.program_for_files(start, plain, limits)
+        options.update(stdin="pipe", stdout="pipe", stderr="pipe")
+        try:
+            process = await node.spawn_sandbox(cast("Runnable", program), **cast("StartSpec", options))
+        except BrokenError:  # some spawners report a process that has ended at once
+            if program is plain:
+                raise
+            return None
+        given = self.spec.get("step_limits")
+        step_limits = (start.step_limits or None) if given is None and start is not None else given
+        meter = StepMeter(
+            process,
+            checked_step_limits(step_limits),
+            max_output=limits.output,
+            local=process if isinstance(process, Process) else self.find_local(),
+            granted=[
+                *(self.spec.get("capabilities") or {}).values(),
+                self.spec.get("http"),
+                self.spec.get("tcp"),
+            ],
+            in_own_time="from_template" in self.modes,
+        )
+        steps = StepRunner(meter, str(first["token"]), limits, has_step_limits=step_limits is not None)
+        steps.streams.account = served_account(node) or id(node)
+        if (installer := self.installer) is not None:
+            # The policy may have lowered the limit.
+            installer.native = (limits if meter.local is None else meter.local.fiber.limits).module_size != 0
+            installer.has_sent_native = False
+            steps.streams.exit.add_done_callback(lambda _: installer.cancel())
+        try:
+            # Send this now, so that the interpreter is ready when the first snippet arrives.
+            await steps.streams.send(await encode_inputs(first, served_account(node)))
+            if program is not plain:
+                # A module's start function runs in every process. It must not keep the user from the files.
+                await steps.run(plain_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)
+                if steps.ended is not None:
+                    await steps.close()
+                    return None
+        except BaseException:
+            await steps.close()
+            raise
+        return RunningInterpreter(
+            node=node,
+            steps=steps,
+            guest=guest,
+            limits=SessionLimits(limits, step_values(meter.limits)),
+            requirements=None if "from_template" in self.modes else cast("list[str]", first["packages"]),
+            has_grants=bool(self.spec.get("capabilities")),
+            calls=calls,
+            call_place=self._call_place,
+            installer=installer,
+        )
+
+    async def _first_request(
+        self, guest: GuestProtocol, options: dict[str, object], resumed: SavedSession | None, *, renewed: bool
+    ) -> dict[str, object]:
+        """Move the inputs from the options of the spawn into the first request."""
+        request = await initial_request(new_token(), options, served_account(self.node))
+        first = guest.first_request(request, is_new=resumed is None)
+        if self.installer is not None:  # only now, so that it does not become a variable
+            granted = cast("dict[str, object]", options["capabilities"])
+            granted |= export_capabilities({INSTALLER_NAME: self.installer})[1]
+        packages = self.spec.get("packages")  # an iterator must not be consumed here
+        first["packages"] = [
+            each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)
+        ]
+        if resumed is None:
+            return first | {"persistent": True}
+        first |= {
+            "environment": dict(cast("Mapping[str, str]", options.get("env") or {})),
+            "renewed": renewed,
+        }
+        if self.env:
+            options["env"] = first["given_environment"] = dict(self.env)
+        old_source = old_guests.resume_source(resumed, self.env, self.secret_names)
+        guest.resume_with(self.spec.get("name"), self.spec.get("args") or (), old_source)
+        return first

@@ -1,0 +1,260 @@
+"""One process of a persistent interpreter: it runs steps, takes snapshots, and ends.
+
+Invariants:
+
+1. It runs one snippet or action at a time. Commands and file operations wait only for its start-up.
+2. With `step_limits`, it is killed if it uses more CPU time between two steps than one step may. Commands and
+   file operations count as steps.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Protocol
+
+from wetware.base.steps import QUEUES
+from wetware.errors import ClosedError, WetwareError
+from wetware.process.reasons import NODE_CPU, Limit
+from wetware.sandbox import old_guests
+from wetware.sandbox.core.lifecycle import END_SECONDS
+from wetware.sandbox.replies import encode_request
+from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
+from wetware.sandbox.running import wait_for_delivery
+from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS
+from wetware.sandbox.tracing import traced_snippet
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable
+
+    from wetware.base.snippet_request import Request
+    from wetware.sandbox.call_places import CallPlace
+    from wetware.sandbox.connection import Connection
+    from wetware.sandbox.core.losses import Loss
+    from wetware.sandbox.guest_protocol import GuestProtocol
+    from wetware.sandbox.installer import Installer
+    from wetware.sandbox.result import Result
+    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, SessionLimits
+    from wetware.sandbox.spawner import Spawner
+    from wetware.sandbox.step_runner import StepRunner
+    from wetware.sandbox.traced_calls import TracedCalls
+
+__all__ = ["RunningInterpreter"]
+
+
+class Listener(Protocol):
+    """What a running interpreter tells the object that holds it."""
+
+    async def on_started(self) -> None:
+        """Prepare the process for its first request. After a cancellation, this is called again."""
+
+    def on_losses(self, losses: list[Loss]) -> None:
+        """Take note of ended work, or of missing variables."""
+
+    async def end_commands(self) -> None:
+        """Kill the commands that would prevent a forced snapshot."""
+
+
+@dataclass(eq=False, kw_only=True)
+class RunningInterpreter:
+    """An interpreter's process, as `Launcher` has started it.
+
+    Attributes:
+        node: The node that runs the process.
+        steps: Runs its requests within their limits, and knows whether it has ended.
+        guest: Encodes the requests for its version.
+        limits: The limits that its snapshots record.
+        requirements: The packages that its launcher gives a new interpreter; None if a template decides.
+        has_grants: Whether its snippets can call objects of the host.
+        calls, call_place: The traces of those calls, and where they run.
+        installer: Serves its pip.
+        listener: Its owner, if it has one.
+        is_ready: Whether its start-up is complete.
+    """
+
+    node: Spawner
+    steps: StepRunner
+    guest: GuestProtocol
+    limits: SessionLimits
+    requirements: list[str] | None
+    has_grants: bool
+    calls: TracedCalls | None
+    call_place: CallPlace | None
+    installer: Installer | None
+    listener: Listener | None = None
+    is_ready: bool = False
+    _startup: Result | None = None  # until the first snippet reports it
+    _connections: int = 0
+    _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a snippet or an action has yet to return."""
+        return self._lock.locked()
+
+    @property
+    def needs_new_worker(self) -> bool:
+        """Whether commands lack installed native modules, because a running worker cannot load them."""
+        if self.installer is None or not self.installer.has_sent_native:
+            return False
+        if self.steps.meter.local is not None:
+            return not getattr(self.steps.meter.local.fiber, "loads_late", True)
+        return bool(getattr(self.steps.process, "has_fixed_code", False))
+
+    def check_alive(self) -> None:
+        """Raise `ClosedError` if the process has ended."""
+        if self.steps.ended is not None:
+            raise ClosedError(f"this interpreter has ended ({self.steps.ended}); create a new one")
+
+    # --- starting
+    async def _start_up(self, seconds: float) -> None:
+        """Run the first action, so that no snippet is charged for the start of the process."""
+        if self.is_ready:  # a snippet that has the lock may be waiting for this very call
+            return
+        async with self._lock:
+            if not self.is_ready:
+                try:
+                    self._startup = self._startup or await self._run_action(
+                        self.guest.start_action, seconds, self.guest.old_start_source
+                    )
+                    if self.listener is not None:
+                        await self.listener.on_started()
+                    self.is_ready = True
+                finally:
+                    self.watch_cpu()
+
+    async def keep_files(self, start: SavedSession | None) -> CurrentFiles:
+        """Make the files outlive the process. See `Sessions.keep_files`."""
+        return await self.node.sessions.keep_files(self.steps.process, start, self.limits)
+
+    async def wait_for_files(self) -> None:
+        """Wait until replaced files are in place. Only `Listener.on_started` may call this."""
+        await self._run_action({"action": "wait_for_files"}, DEFAULT_DEADLINE_SECONDS)
+
+    async def _run_action(self, action: Request, seconds: float, old_source: str = "") -> Result:
+        """Run an action; an old guest also runs `old_source`."""
+        message = await self.guest.encode({"source": "", "name": "<start>", **action}, old_source)
+        result = await self.steps.run(message, seconds, None)
+        result, losses = self.guest.read_report(action, result, self.steps.streams.reply)
+        if self.listener is not None:
+            self.listener.on_losses(losses)
+        return result
+
+    # --- steps
+    async def run(
+        self, request: Request, seconds: float | None, on_output: Callable[[str], object] | None = None
+    ) -> Result:
+        """Run a snippet, by default within the deadline of a step."""
+        steps = self.steps
+        seconds = steps.meter.seconds if seconds is None else seconds
+        with traced_snippet(self.node, self.calls) as traced:
+            if not self.is_ready:
+                await self._start_up(max(seconds, DEFAULT_DEADLINE_SECONDS if steps.has_step_limits else 0))
+            async with self._lock:
+                try:
+                    running = self._run_snippet(await self.guest.encode(request), seconds, on_output)
+                    result = await (self.call_place.step(running) if self.call_place else running)
+                finally:
+                    self.watch_cpu()
+            if traced is not None:
+                traced.ended(result.reason, ok=result.ok)
+        return result
+
+    async def _run_snippet(
+        self, message: bytes, seconds: float, on_output: Callable[[str], object] | None
+    ) -> Result:
+        startup = self._startup
+        self._startup = None
+        if startup is not None:
+            if on_output is not None and (startup.stdout_bytes or startup.stderr_bytes):
+                on_output(startup.stdout + startup.stderr)
+            is_late = isinstance(startup.reason, Limit) and startup.reason.which in ("deadline", NODE_CPU)
+            if is_late or (self.steps.ended is not None and not startup.ok):
+                return startup
+        result = await self.steps.run_snippet(message, seconds, on_output)
+        if QUEUES and result.ok and self.has_grants:
+            await wait_for_delivery(self.steps.process, min(seconds, DEFAULT_DEADLINE_SECONDS))
+        # A template's output is streamed by its position, which that of the start-up would shift.
+        if startup is None or (startup.ok and self.requirements is None):
+            return result
+        return replace(  # such as a warning about a preloaded module
+            result,
+            stdout_bytes=startup.stdout_bytes + result.stdout_bytes,
+            stderr_bytes=startup.stderr_bytes + result.stderr_bytes,
+        )
+
+    @cached_property
+    def _connection(self) -> Connection:
+        from wetware.sandbox.connection import Connection  # loads the RPC layer
+
+        return Connection(self.steps.meter, self.steps.wait_for_exit)
+
+    @asynccontextmanager
+    async def connect(self) -> AsyncIterator[Connection]:
+        """Give access to the files and commands of the process. Raises `ClosedError`."""
+        await self._start_up(DEFAULT_DEADLINE_SECONDS)
+        self.check_alive()
+        self._connections += 1
+        self.steps.stop_idle_watch()
+        try:
+            yield self._connection
+        finally:
+            self._connections -= 1
+            self.steps.cpu_used = None  # the next snippet must not be charged for a command
+            if not self.is_busy:
+                self.watch_cpu()
+
+    def watch_cpu(self, at_least: float = 0.0) -> None:
+        """Bound the CPU time until the next step, unless a command runs."""
+        if self.steps.has_step_limits and not self._connections:
+            self.steps.watch_cpu_between_steps(at_least or MIN_CPU_BETWEEN_STEPS, self.steps.end)
+
+    # --- snapshots
+    async def snapshot(self, *, force: bool = False) -> SavedSession:
+        """Return the state of the process. With `force`, first end the threads and subprocesses."""
+        return await (await self.capture(force=force))()
+
+    async def capture(self, *, force: bool) -> Callable[[], Awaitable[SavedSession]]:
+        """Do the part of `snapshot` during which no snippet can run, and return the other part."""
+        await self._start_up(DEFAULT_DEADLINE_SECONDS)
+        async with self._lock:
+            self.check_alive()
+            try:
+                capture = await self._capture_if_idle()
+            except WetwareError as error:
+                if error.error_code != "sandbox-busy" or not (force or self.guest.lacks_background_work):
+                    raise
+                await self._end_background_work(force=force)
+                capture = await self._capture_if_idle()
+            finally:
+                self.watch_cpu()
+        return partial(self.node.sessions.snapshot_from_capture, capture, self.limits)
+
+    async def _capture_if_idle(self) -> object:
+        self.steps.cpu_used = None  # the next snippet must not be charged for the snapshot
+        self.watch_cpu(DEFAULT_DEADLINE_SECONDS)
+        prepare = self.steps.streams.send(encode_request({"rest": True}))
+        return await self.node.sessions.capture_when_idle(self.steps.process, prepare, self.limits)
+
+    async def _end_background_work(self, *, force: bool) -> None:
+        """Teach an old guest to leave out idle threads; with `force`, end all threads and subprocesses."""
+        source = old_guests.background_work_source() if self.guest.lacks_background_work else ""
+        self.guest.lacks_background_work = False
+        if force:
+            await self._run_action({"action": "end_all"}, END_SECONDS, source)
+        else:
+            await self._run_action({"action": "prepare"}, DEFAULT_DEADLINE_SECONDS, source)
+        if self.steps.ended is not None:
+            raise ClosedError(
+                f"the interpreter has ended while its threads were stopped ({self.steps.ended})"
+            )
+        if force and self.listener is not None:  # a guest of format 5 or earlier cannot kill them
+            await self.listener.end_commands()
+
+    async def close(self) -> None:
+        """End the process. A running snippet gets its output so far."""
+        if self.calls is not None:
+            self.calls.end_open_calls()
+        await self.steps.close()

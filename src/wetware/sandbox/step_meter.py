@@ -1,0 +1,105 @@
+"""Measures the time and the CPU time of a session's steps, be they snippets or commands."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Protocol, cast
+
+from wetware.capnp.client import Client
+from wetware.errors import WetwareError
+from wetware.process.handle import ProcessHandle
+from wetware.sandbox.run import DEFAULT_OUTPUT_BYTES, with_default_limits
+from wetware.sandbox.timeout_note import is_timeout, timeout_note
+from wetware.spawn.spec import capability_of
+from wetware.spawn.waiting import timeout_excluding_approval_waits
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from contextlib import AbstractAsyncContextManager
+
+    from wetware.host.process import Process
+    from wetware.process.reasons import ExitReason, Limit
+    from wetware.spawn.process_info import ProcessInfo
+    from wetware.wasm.limits import Limits
+
+__all__ = ["SessionProcess", "StepMeter"]
+
+
+class SessionProcess(ProcessHandle, Protocol):
+    """The handle of an interpreter's process. Only a remote one's `info` is awaited."""
+
+    async def info(self) -> ProcessInfo: ...
+
+    async def __aexit__(self, *_error: object) -> None: ...
+
+
+class StepMeter:
+    """The limits of each step of one process, and its clocks.
+
+    Args:
+        process: The process; None for a client whose node measures the steps.
+        limits: The step limits.
+        max_output: The session's own limit `output`.
+        local: The same process without RPC or a leash, if it runs on this node.
+        granted: The objects that the process is given. A wait for their approval is not part of a step.
+        in_own_time: Whether a wait for a CPU is not part of a step either.
+
+    Attributes:
+        seconds: The default timeout of a step.
+        max_output: The bytes of output that a step may have.
+    """
+
+    def __init__(
+        self,
+        process: ProcessHandle | None,
+        limits: Limits,
+        *,
+        max_output: int | None = None,
+        local: Process | None = None,
+        granted: Iterable[object] = (),
+        in_own_time: bool = False,
+    ) -> None:
+        self.process = cast("SessionProcess | None", process)
+        self.local = local
+        self.limits = limits
+        self.seconds = with_default_limits(limits).deadline or 0.0
+        self.max_output = min(
+            (each for each in (max_output, limits.output) if each is not None), default=DEFAULT_OUTPUT_BYTES
+        )
+        # Only a client can be on a leash that waits for approval.
+        self._granted = [each for each in map(capability_of, granted) if isinstance(each, Client)]
+        self._in_own_time = in_own_time
+
+    async def cpu_and_memory(self) -> tuple[float, int]:
+        """Return the CPU time and the memory of the process, with its subprocesses."""
+        if self.local is not None:
+            return self.local.cpu_and_memory()
+        info = None if self.process is None else await self.process.info()
+        return (0.0, 0) if info is None else (info.cpu, info.memory)
+
+    def time_limit(
+        self, seconds: float, on_expiry: Callable[[Limit], object]
+    ) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        """Limit a step. If it is counted in the process's own time, `on_expiry` learns why it has expired."""
+        if self._in_own_time and self.local is not None:
+            from wetware.host.run_clock import own_time_limit  # loads the RPC layer
+
+            return own_time_limit(self.local, seconds, self._granted, on_expiry)
+        return timeout_excluding_approval_waits(seconds, self._granted)
+
+    def grace(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
+        from wetware.host.run_clock import own_time_limit  # loads the RPC layer
+
+        return asyncio.timeout(seconds) if self.local is None else own_time_limit(self.local, seconds)
+
+    async def timeout_note(self, reason: ExitReason, cpu_before: float) -> bytes:
+        """Return a line for standard error if isolation has contributed to a step's timeout."""
+        if self.process is None or not is_timeout(reason):
+            return b""
+        try:
+            return timeout_note(
+                await self.process.info() if self.local is None else self.local.info(), cpu_before
+            )
+        except WetwareError:  # the node is lost
+            return b""
