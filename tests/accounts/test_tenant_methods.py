@@ -131,7 +131,7 @@ def probes(bob, ada):
     )
     for interface, methods in {
         "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach",
-        "Sandbox": "file start keep_files",
+        "Sandbox": "file start keep_files timer",
     }.items():
         add_unobtainable(interface, lambda: boxes.open(id=ada.sandbox).sandbox, methods)
 
@@ -184,7 +184,7 @@ def probes(bob, ada):
             Sandbox
         ),
     ):
-        add_unobtainable("Sandbox", sandbox, "file start keep_files")
+        add_unobtainable("Sandbox", sandbox, "file start keep_files timer")
         add_unobtainable(
             "Command", lambda s=sandbox: s().start(argv=[b"python"]).command, "write read signal wait"
         )

@@ -86,7 +86,7 @@ async def test_inspect_command_that_times_out_keeps_its_output(monkeypatch):
     sandbox = (await WetwareSandboxEnvironment.sample_init("task", None, {}))["default"]
     limit = asyncio.Timeout(None)  # it expires when the command has printed
 
-    def timeout(seconds, _granted):
+    def timeout(_meter, seconds, _on_expiry):
         return limit if seconds == 7 else asyncio.timeout(None)
 
     monkeypatch.setattr("wetware.sandbox.step_meter.StepMeter.time_limit", timeout)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
 
-__all__ = ["RunClock", "elapsed_cap", "own_time_limit"]
+__all__ = ["RunClock", "elapsed_cap", "own_time", "own_time_limit"]
 
 _SAMPLES_PER_TIMEOUT: Final = 50
 _MIN_INTERVAL_SECONDS: Final = 0.05
@@ -93,6 +93,13 @@ class RunClock:
     def close(self) -> None:
         """Stop the clock."""
         self._timer.cancel()
+
+
+async def own_time(process: Process, seconds: float) -> Limit:
+    """Like `asyncio.sleep`, by a `RunClock`. Return the reason of its expiry."""
+    expiry: asyncio.Queue[Limit] = asyncio.Queue()
+    with contextlib.closing(RunClock(process, seconds, expiry.put_nowait)):
+        return await expiry.get()
 
 
 @contextlib.asynccontextmanager

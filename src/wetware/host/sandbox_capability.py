@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING, Final, Protocol, cast, get_args
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.handle_charge import charge_for
+from wetware.host.run_clock import own_time
+from wetware.process.reasons import NODE_CPU
 from wetware.schema.sandbox_capnp import Command_Server, Sandbox_Server
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.sandbox_access import (
@@ -72,6 +74,7 @@ class SandboxFacade(Sandbox_Server):
         self._process, self._check_account = process, check_account
         self._charge = charge_for(process)
         self._commands: set[_Streams] = set()
+        self._timers = asyncio.Semaphore(MAX_COMMANDS + 1)
         self._report_buffers: Callable[[int], None] | None = None
 
     async def file(
@@ -141,6 +144,15 @@ class SandboxFacade(Sandbox_Server):
         if states is None:
             raise LocalError("the sandbox's files are already kept: use the `State` of the first call")
         return {"state": await states().keep_files(self._process, start, limits, self._check_account)}
+
+    async def timer(self, *, seconds: float, context: object) -> wire.Sandbox_TimerResults_Fields:
+        self.check_running()
+        if not seconds > 0:
+            raise LocalError(f"invalid timer of {seconds} s: use a positive number")
+        if self._timers.locked():
+            raise LimitError("the sandbox has a timer for each possible step: cancel one", limit="timers")
+        async with self._timers:
+            return {"starved": (await own_time(self._process, seconds)).which == NODE_CPU}
 
     @cached_property
     def _access(self) -> SandboxAccess:

@@ -76,7 +76,7 @@ EFFECTS: Final = {
     "http:Requester,LoopbackGrants": "request get>request post>request narrowed* grantsLoopback",
     "kept:HeldSession": "save end confirm",
     "kept:KeptSandbox sandbox:Sandbox": (
-        "keepFiles>file "
+        "keepFiles>file timer "
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"
     ),
     "kept:OutputSink": "write",

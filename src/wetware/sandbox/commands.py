@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, TypeVar, U
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
+from wetware.capnp.pending import await_or_undo
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.host.run_clock import elapsed_cap
 from wetware.process.reasons import NODE_CPU, Exited, Limit
@@ -41,9 +42,13 @@ if TYPE_CHECKING:
     from wetware.sandbox.connection import Connect, Connection
     from wetware.sandbox.step_meter import StepMeter
     from wetware.schema.sandbox_capnp import Command as CommandClient
-    from wetware.schema.sandbox_capnp import Command_WaitResults, Sandbox_StartResults
+    from wetware.schema.sandbox_capnp import (
+        Command_WaitResults,
+        Sandbox_StartResults,
+        Sandbox_StartResults_Promise,
+    )
 
-__all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
+__all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output", "start_or_withdraw"]
 
 _T = TypeVar("_T")
 _KILL_CHECK_SECONDS: Final = 1.0
@@ -217,13 +222,13 @@ class Commands:
         async with contextlib.AsyncExitStack() as stack:
             connection = await stack.enter_async_context(self._connect())
             call = connection.sandbox.start(argv=argv, env=env, cwd=cwd, merge_stderr=merged, timeout=seconds)
-            starting = _start_task(connection.wait(call))
-            try:  # not cancelled, because the command could then start without a handle
-                reply = await asyncio.shield(starting)
-            except asyncio.CancelledError:
-                _start_task(_kill_once_started(starting))
-                del call, starting  # or the traceback would keep the command's buffers on the node
-                raise
+            try:
+                if self._starts_may_queue:
+                    reply = await connection.wait(start_or_withdraw(call))
+                else:
+                    reply = await _start_or_kill(connection.wait(call))
+            finally:
+                del call  # or a traceback would keep the command's buffers on the node
             if reply.errno:
                 raise os_error(reply.errno, problem=reply.problem)
             ended = _start_task(_wait_for_exit(connection, reply.command, stack.pop_all()))
@@ -381,6 +386,25 @@ async def _wait_for_exit(
 ) -> Command_WaitResults:
     async with use:
         return await connection.wait(client.wait())
+
+
+async def start_or_withdraw(call: Sandbox_StartResults_Promise) -> Sandbox_StartResults:
+    """Await the start of a kept sandbox's command. If cancelled, it leaves the node's queue, or is killed."""
+
+    def kill() -> None:  # the node's answer may be under way
+        _start_task(call.command.signal(number=int(SIGKILL)))
+
+    return await await_or_undo(call, kill)
+
+
+async def _start_or_kill(call: Awaitable[Sandbox_StartResults]) -> Sandbox_StartResults:
+    starting = _start_task(call)
+    try:  # not cancelled, because the command could then start without a handle
+        return await asyncio.shield(starting)
+    except asyncio.CancelledError:
+        _start_task(_kill_once_started(starting))
+        del starting  # as in `Commands._start`
+        raise
 
 
 async def _kill_once_started(starting: Awaitable[Sandbox_StartResults]) -> None:

@@ -43,7 +43,7 @@ def step_values(limits: Limits) -> dict[str, float]:
     return {name: value for name, value in limits.as_dict().items() if name in _STEP_LIMITS}
 
 
-async def expire(limit: asyncio.Timeout, _why: Limit) -> None:
+async def expire(limit: asyncio.Timeout, _why: Limit | None = None) -> None:
     """Make a timeout expire now: the `stop` of a `CpuWatch` over a step."""
     if not limit.expired():
         limit.reschedule(0)

@@ -26,9 +26,11 @@ __all__ = ["SessionProcess", "StepMeter"]
 
 
 class SessionProcess(ProcessHandle, Protocol):
-    """The handle of an interpreter's process. Only a remote one's `info` is awaited."""
+    """The handle of an interpreter's process. `info` and `sandbox` are those of a remote one."""
 
     async def info(self) -> ProcessInfo: ...
+
+    def sandbox(self) -> Client: ...
 
     async def __aexit__(self, *_error: object) -> None: ...
 
@@ -81,17 +83,22 @@ class StepMeter:
         self, seconds: float, on_expiry: Callable[[Limit], object]
     ) -> AbstractAsyncContextManager[asyncio.Timeout]:
         """Limit a step. If it is counted in the process's own time, `on_expiry` learns why it has expired."""
-        if self._in_own_time and self.local is not None:
-            from wetware.host.run_clock import own_time_limit  # loads the RPC layer
+        if not self._in_own_time or self.process is None:
+            return timeout_excluding_approval_waits(seconds, self._granted)
+        # These modules load the RPC layer.
+        if self.local is None:
+            from wetware.sandbox.remote_clock import remote_time_limit
 
-            return own_time_limit(self.local, seconds, self._granted, on_expiry)
-        return timeout_excluding_approval_waits(seconds, self._granted)
+            return remote_time_limit(self.process.sandbox, seconds, self._granted, on_expiry)
+        from wetware.host.run_clock import own_time_limit
+
+        return own_time_limit(self.local, seconds, self._granted, on_expiry)
 
     def grace(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
         """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
-        from wetware.host.run_clock import own_time_limit  # loads the RPC layer
-
-        return asyncio.timeout(seconds) if self.local is None else own_time_limit(self.local, seconds)
+        in_own_time = self._in_own_time or self.local is not None
+        meter = StepMeter(self.process, self.limits, local=self.local, in_own_time=in_own_time)
+        return meter.time_limit(seconds, lambda _: None)
 
     async def timeout_note(self, reason: ExitReason, cpu_before: float) -> bytes:
         """Return a line for standard error if isolation has contributed to a step's timeout."""

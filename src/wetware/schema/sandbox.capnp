@@ -24,6 +24,10 @@ interface Sandbox {
   keepFiles @2 (start :Core.State, limits :Core.Limits) -> (state :Core.State);
   # Make the files outlive the sandbox. Once that has ended, `state` has them, with the memory of `start`.
   # If `start` has only files, they replace the sandbox's. Call it once; `limits` is as in `Executor.rest`.
+
+  timer @3 (seconds :Float64) -> (starved :Bool);
+  # Return once the sandbox has had this time, without its waits for a CPU; or, with `starved`, at the bound on
+  # elapsed time (`host/run_clock.py`). A client times its steps with it. Since 0.4.0.
 }
 
 interface Command {

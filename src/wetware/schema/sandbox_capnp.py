@@ -102,6 +102,25 @@ class Sandbox_KeepFilesResults_Pipeline(_rt.Pipeline):
     state: _rt.Pipelined[core_capnp.State] = _rt.pipelined(0)
 class Sandbox_KeepFilesResults_Promise(Sandbox_KeepFilesResults_Pipeline, _rt.PendingCall[Sandbox_KeepFilesResults]): __slots__ = ()
 
+class Sandbox_TimerParams(_rt.StructReader, size=(1, 0), id=0xfcdd8e5fe74b2d7c):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandbox_TimerParams_Builder"
+    seconds: _rt.Float64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandbox_TimerParams_Fields]) -> Sandbox_TimerParams_Builder:
+        return _rt.new_message(Sandbox_TimerParams_Builder, fields)
+class Sandbox_TimerParams_Builder(Sandbox_TimerParams, _rt.StructBuilder): __slots__ = ()
+
+class Sandbox_TimerResults(_rt.StructReader, size=(1, 0), id=0xa974abc6c27e295b):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Sandbox_TimerResults_Builder"
+    starved: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Sandbox_TimerResults_Fields]) -> Sandbox_TimerResults_Builder:
+        return _rt.new_message(Sandbox_TimerResults_Builder, fields)
+class Sandbox_TimerResults_Builder(Sandbox_TimerResults, _rt.StructBuilder): __slots__ = ()
+class Sandbox_TimerResults_Promise(_rt.PendingCall[Sandbox_TimerResults]): __slots__ = ()
+
 class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
     """Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it."""
     __slots__ = ()
@@ -111,6 +130,8 @@ class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
     StartResults: _rt.TypeAlias = "Sandbox_StartResults"
     KeepFilesParams: _rt.TypeAlias = "Sandbox_KeepFilesParams"
     KeepFilesResults: _rt.TypeAlias = "Sandbox_KeepFilesResults"
+    TimerParams: _rt.TypeAlias = "Sandbox_TimerParams"
+    TimerResults: _rt.TypeAlias = "Sandbox_TimerResults"
     Server: _rt.TypeAlias = "Sandbox_Server"
     @_rt.method(0)
     def file(self, **params: _rt.Unpack[Sandbox_FileParams_Fields]) -> Sandbox_FileResults_Promise:
@@ -130,6 +151,12 @@ class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
         If `start` has only files, they replace the sandbox's. Call it once; `limits` is as in `Executor.rest`.
         """
         ...
+    @_rt.method(3)
+    def timer(self, **params: _rt.Unpack[Sandbox_TimerParams_Fields]) -> Sandbox_TimerResults_Promise:
+        """Return once the sandbox has had this time, without its waits for a CPU; or, with `starved`, at the bound on
+        elapsed time (`host/run_clock.py`). A client times its steps with it. Since 0.4.0.
+        """
+        ...
 class Sandbox_Server(_rt.Server, client=Sandbox):
     __slots__ = ()
     @_rt.abstractmethod
@@ -146,6 +173,10 @@ class Sandbox_Server(_rt.Server, client=Sandbox):
     async def keep_files(
         self, *, start: core_capnp.State, limits: core_capnp.Limits, context: _rt.CallContext,
     ) -> _rt.Returns[Sandbox_KeepFilesResults, Sandbox_KeepFilesResults_Fields]: ...
+    @_rt.abstractmethod
+    async def timer(
+        self, *, seconds: float, context: _rt.CallContext,
+    ) -> _rt.Returns[Sandbox_TimerResults, Sandbox_TimerResults_Fields]: ...
 
 class Command_WriteParams(_rt.StructReader, size=(1, 1), id=0xb4d12a29286d1cfa):
     __slots__ = ()
@@ -297,6 +328,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Sandbox_KeepFilesResults_Fields = _rt.TypedDict("Sandbox_KeepFilesResults_Fields", {
         "state": "core_capnp.State | core_capnp.State_Server | None",
+    }, total=False)
+    Sandbox_TimerParams_Fields = _rt.TypedDict("Sandbox_TimerParams_Fields", {
+        "seconds": "float",
+    }, total=False)
+    Sandbox_TimerResults_Fields = _rt.TypedDict("Sandbox_TimerResults_Fields", {
+        "starved": "bool",
     }, total=False)
     Command_WriteParams_Fields = _rt.TypedDict("Command_WriteParams_Fields", {
         "content": "_rt.Bytes | None", "last": "bool",

@@ -7,6 +7,7 @@ import contextlib
 import json
 import time
 from dataclasses import asdict, replace
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.plain_steps import decoding, encoding
@@ -29,6 +30,7 @@ from wetware.kept.node.ledger import Address, Entry, Record
 from wetware.kept.node.stranded import READ_OPERATIONS, waking
 from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
+from wetware.sandbox.commands import start_or_withdraw
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet
@@ -269,6 +271,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
     ) -> sandbox_capnp.Sandbox_KeepFilesResults_Fields:
         raise LocalError("the files of a kept sandbox are already kept: use `save` or `fork`")
 
+    async def timer(self, *, seconds: float, context: object) -> sandbox_capnp.Sandbox_TimerResults_Fields:
+        raise LocalError("the node times the steps of a kept sandbox: pass `timeout` to `run` or `start`")
+
     async def file(
         self,
         *,
@@ -365,8 +370,9 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 use = contextlib.AsyncExitStack()
                 if timeout:  # otherwise it is no step, and may never end
                     await use.enter_async_context(found.core(self._keeper.gate))
-                return await uninterrupted(start_here(found, use))  # or it could run without being listed
-            reply = await found.start(**request)
+                # If it were interrupted, the command could run without being listed.
+                return await uninterrupted(start_here(found, use), partial(_kill_unwanted, found))
+            reply = await start_or_withdraw(found.start(**request))
             return {
                 "command": self._relayed(reply.command),
                 "pid": reply.pid,
@@ -453,6 +459,16 @@ class _OutputRelay(wire.OutputSink_Server):
     def close(self) -> None:
         if self._sending is not None:
             self._sending.cancel()
+
+
+def _kill_unwanted(box: AwakeSandbox, started: sandbox_capnp.Sandbox_StartResults_Fields) -> None:
+    """Kill a command whose client has cancelled its start too late."""
+
+    async def kill() -> None:
+        with contextlib.suppress(KeyError, WetwareError):  # it has not started, or has ended
+            await box.commands[started["pid"]].kill()
+
+    box.background(kill())
 
 
 def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> Iterator[bytes]:

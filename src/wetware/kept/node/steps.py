@@ -7,7 +7,7 @@ import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from wetware.host.run_clock import RunClock
+from wetware.host.run_clock import own_time
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.sandbox.step_limits import CpuWatch
 
@@ -71,9 +71,7 @@ class Steps:
         seconds = deadline if not timeout > 0 else min(timeout, deadline) if self._caps_commands else timeout
 
         async def watch_time() -> None:
-            expiry: asyncio.Queue[Limit] = asyncio.Queue()
-            with contextlib.closing(RunClock(self._process, seconds, expiry.put_nowait)):
-                await stop(await expiry.get())
+            await stop(await own_time(self._process, seconds))
 
         async def measure() -> tuple[float, int]:
             self._count()

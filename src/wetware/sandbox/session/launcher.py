@@ -69,7 +69,7 @@ class Launcher:
     Attributes:
         node, spec: See `Interpreter`.
         modes: The flags of the first request, and the `directory` of a new interpreter.
-        is_for_agent: Whether its default limits are those of `agent_limits.py`.
+        is_for_agent: Whether it has the defaults of `agent_limits.py`, and waits for a CPU do not count.
         resumed_limits: Returns the limits of a resumed session, given those of `spec`.
         env: The variables of its commands. A saved session has only Python's own `os.environ`.
         secret_names: Those of them that hold secrets.
@@ -163,7 +163,7 @@ class Launcher:
                 self.spec.get("http"),
                 self.spec.get("tcp"),
             ],
-            in_own_time="from_template" in self.modes,
+            in_own_time=self.is_for_agent or "from_template" in self.modes,
         )
         steps = StepRunner(meter, str(first["token"]), limits, has_step_limits=step_limits is not None)
         steps.streams.account = served_account(node) or id(node)
