@@ -23,6 +23,7 @@ from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
+from wetware.sandbox.old_guests import with_exit_code
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 
@@ -200,13 +201,13 @@ class AsyncSandbox:
         """Run Python code, which keeps its variables. See `Interpreter.run` for the arguments.
 
         An exception, a timeout or another limit gives a result that is not `ok`. `stderr` describes any
-        `losses`. Cancelling the call interrupts the code.
+        `losses`. `sys.exit` ends only this code, with its exit code. Cancelling the call interrupts the code.
         """
         check_names(given, StepInput, "run")
 
         async def run(on_output: Callable[[str], object] | None) -> Result:
             inputs: StepInput = {**given, "on_output": on_output}
-            result = await self._use(lambda backend: backend.run(source, **inputs))
+            result = with_exit_code(await self._use(lambda backend: backend.run(source, **inputs)))
             if (notice := notice_of(result.losses)) and on_output is not None:
                 on_output(f"{notice}\n")
             return with_notice(result, notice)

@@ -21,6 +21,7 @@ from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
+from wetware.sandbox.replies import Snippet
 from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:
@@ -105,7 +106,12 @@ class SessionBackend:
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
         python = node.interpreter(idle=idle, keep=name, expires=expires, **cast("InterpreterSpec", given))
         directory = (spec.get("env") or {}).get("PWD", "")
-        python.modes = {"inline_figures": True, "directory": directory, "survive_exit": True}
+        python.modes = {
+            "inline_figures": True,
+            "directory": directory,
+            "survive_exit": True,
+            "exit_code": True,
+        }
         backend = cls(find_node, node, python)
         await python.__aenter__()
         return backend
@@ -265,7 +271,7 @@ class KeptBackend:
                 on_output(text)
 
         return await (await self.handle()).run(
-            source,
+            Snippet(source, exit_code=True) if type(source) is str else source,
             stdin=given.get("stdin", b""),
             values=given.get("values"),
             files=given.get("files"),

@@ -77,6 +77,7 @@ class Request(TypedDict, total=False):
     step_environment: Mapping[str, str]  # variables that end with the snippet
     inline_figures: bool  # from now on, finish figures, log calls, and see the files as commands do
     survive_exit: bool  # `SystemExit` ends only the snippet; in a first request, this applies to all
+    exit_code: bool  # likewise: a survived `SystemExit` is no exception, but gives the snippet its exit code
     keep_modules: bool  # in a first request: changed modules are not imported again
     from_template: bool  # in a first request: an operator's template has chosen the packages and grants
     script: bool  # these three are described in `guest/script.py`

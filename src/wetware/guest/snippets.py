@@ -97,6 +97,7 @@ class SnippetRunner:
         self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
         self._inline_figures = self._survives_exit = self._keeps_modules = self._has_old_host = False
+        self._gives_exit_code = False
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
         self._has_input = False
@@ -138,6 +139,7 @@ class SnippetRunner:
         """Apply the settings that a snapshot does not keep."""
         self._token, self._has_old_host = first["token"], "version" not in first
         self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
+        self._gives_exit_code = "exit_code" in first
         site_packages.FINDER.prefers_own = "from_template" in first
         hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
         hints.IS_DURABLE[0] = self._keeps_modules or job.is_job()
@@ -225,6 +227,18 @@ class SnippetRunner:
         text = print_traceback(error, str(request["name"]), quiet=bool(request.get("quiet")))
         _print_calls()
         return {"error": outcome.error_fields(error, text, self._max_value)}
+
+    def _report_exit(self, end: SystemExit) -> dict[str, object]:
+        """Print what Python prints for `sys.exit`, and return the fields of the reply."""
+        self._short_value = ""
+        if end.code is None or (isinstance(end.code, int) and end.code == 0):
+            return {}
+        if not isinstance(end.code, int):
+            with contextlib.suppress(Exception):  # the snippet may have closed or replaced the stream
+                sys.stderr.write(f"{end.code}\n")
+        _print_calls()
+        code = end.code % (1 << 32) if isinstance(end.code, int) else 1
+        return {"failed": True, "exit_code": code, "error": outcome.error_fields(end, "", self._max_value)}
 
     def _plain_value_field(self, value: object, *, is_stored: bool) -> dict[str, Any]:
         """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
@@ -503,6 +517,8 @@ class SnippetRunner:
                     if error.code:
                         _print_calls()
                     raise
+                if (self._gives_exit_code or "exit_code" in request) and not interruption.happened:
+                    return self._report_exit(error)
             self._short_value = ""
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()

@@ -305,6 +305,7 @@ class KeptSandbox:
             timeout=seconds,
             output=sink,
             quiet=self._is_quiet,
+            exit_code="exit_code" in getattr(source, "fields", ()),
             **with_env,
         )
         try:

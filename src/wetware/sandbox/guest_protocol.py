@@ -78,7 +78,7 @@ class GuestProtocol:
             request = old_guests.translate({**request, "inline_figures": True})
         if is_new and (directory := self._modes.get("directory")):
             self.start_action["directory"] = directory
-        flags = self._modes.keys() & {"survive_exit", "keep_modules", "from_template"}
+        flags = self._modes.keys() & {"survive_exit", "exit_code", "keep_modules", "from_template"}
         return {**request, **dict.fromkeys(flags, True)}
 
     def resume_with(self, program: str | None, arguments: Iterable[object], old_source: str) -> None:

@@ -12,12 +12,14 @@ Invariants:
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from functools import cache
 from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import OLD_SWITCHES
+from wetware.process.reasons import Exited
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -27,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["STEP_ENVIRONMENT_SOURCE", "background_work_source", "install_ahead_source", "resume_source"]
-__all__ += ["split_reply", "translate"]
+__all__ += ["split_reply", "translate", "with_exit_code"]
 
 _MODULES: Final = "__import__('sys').modules"
 _BACKGROUND_WORK: Final = "wetware.guest.background_work"
@@ -165,6 +167,21 @@ def install_ahead_source(command: str, cwd: str) -> str:
     """Return the snippet that installs a command's packages, if the interpreter's commands cannot."""
     module = "__import__('wetware.guest.notebook.commands', fromlist=['_'])"
     return f"{module}.install_ahead({command!r}, {cwd!r})"
+
+
+def with_exit_code(result: Result) -> Result:
+    """Do the work of `exit_code` for an interpreter or a node up to 0.3.0, which has reported an exception."""
+    error = result.error
+    if error is None or result.reason != Exited(1):
+        return result
+    # Up to 0.2.0, only the printed traceback describes the exception.
+    traceback = error.traceback if error.name else "".join(result.stderr.rpartition("Traceback (most")[1:])
+    found = re.search(r"^SystemExit(?:: (None|False|-?[0-9]{1,10}))?$", traceback, re.MULTILINE)
+    if found is None or error.name not in ("", "SystemExit"):
+        return result
+    code = 0 if found[1] in (None, "None", "False") else int(found[1]) % (1 << 32)
+    stderr = result.stderr_bytes.replace(traceback[: found.end() + 1].encode(errors="replace"), b"")
+    return replace(result, reason=Exited(code), stderr_bytes=stderr, error=error if code else None)
 
 
 def split_reply(result: Result) -> tuple[Result, dict[str, object]]:

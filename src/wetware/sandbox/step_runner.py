@@ -205,6 +205,9 @@ class StepRunner:
             return stopped or Killed()
         if reply.get("starved"):
             return Limit("memory", None, self._limits.memory, "raised MemoryError")
+        code = reply.get("exit_code")
+        if type(code) is int and 0 < code < 1 << 32:
+            return Exited(code)
         return Exited(1 if reply.get("failed") else 0)
 
     async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:

@@ -298,6 +298,7 @@ class KeptSandbox_RunParams(_rt.StructReader, size=(2, 7), id=0xdde606f7a3d303da
     quiet: _rt.Bool = _rt.at(64)
     env: _rt.Data = _rt.at(5)
     env_source: _rt.Data = _rt.at(6)
+    exit_code: _rt.Bool = _rt.at(65)
     @staticmethod
     def new(**fields: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunParams_Builder:
         return _rt.new_message(KeptSandbox_RunParams_Builder, fields)
@@ -395,6 +396,7 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
         With `quiet`, an interpreter that reports an "error" does not also print its traceback.
         With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
         variables end with it. An older node runs `source`, and does not set `usedEnv`.
+        With `exitCode`, `sys.exit` gives the snippet its code. An older node or interpreter reports an exception.
         """
         ...
     @_rt.method(8)
@@ -435,7 +437,7 @@ class KeptSandbox_Server(sandbox_capnp.Sandbox_Server, client=KeptSandbox):
     async def run(
         self, *, source: memoryview, stdin: memoryview, values: memoryview, files: _rt.ListReader[File],
         timeout: float, output: OutputSink, quiet: bool, env: memoryview, env_source: memoryview,
-        context: _rt.CallContext,
+        exit_code: bool, context: _rt.CallContext,
     ) -> _rt.Returns[KeptSandbox_RunResults, KeptSandbox_RunResults_Fields]: ...
     @_rt.abstractmethod
     async def commands(
@@ -677,7 +679,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "source": "_rt.Bytes | None", "stdin": "_rt.Bytes | None", "values": "_rt.Bytes | None",
         "files": "_rt.Iterable[File | File_Fields] | None", "timeout": "float",
         "output": "OutputSink | OutputSink_Server | None", "quiet": "bool", "env": "_rt.Bytes | None",
-        "env_source": "_rt.Bytes | None",
+        "env_source": "_rt.Bytes | None", "exit_code": "bool",
     }, total=False)
     KeptSandbox_RunResults_Fields = _rt.TypedDict("KeptSandbox_RunResults_Fields", {
         "outcome": "Outcome | Outcome_Fields", "used_env": "bool",

@@ -206,6 +206,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         quiet: bool = False,
         env: memoryview = _NOTHING,
         env_source: memoryview = _NOTHING,
+        exit_code: bool = False,
         context: object,
     ) -> wire.KeptSandbox_RunResults_Fields:
         code, variables, environment, env_code = _bounded(
@@ -233,6 +234,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         quiet=quiet,
                         env=environment,
                         env_source=env_code,
+                        exit_code=exit_code,
                     )
                     async with self._in_order():
                         await build_for(context, params, {"files": listed}, len(listed))
@@ -247,7 +249,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         )
                         text = (env_code if environment else code).decode(errors="surrogatepass")
                         request = await request_of(
-                            Snippet(text, quiet=quiet, step_environment=step),
+                            Snippet(text, quiet=quiet, exit_code=exit_code, step_environment=step),
                             stdin=given,
                             values=dict(cast("dict[str, object]", decoded)),
                             files={
