@@ -261,7 +261,9 @@ class AsyncSession:
         self._kept = next((each.kept for each in reversed(losses) if not each.is_warning), self._kept)
         self._setup_failure = ""
         python.life.acknowledge(losses)  # only now: a cancelled call reports nothing
-        return Step(result, ended, encodable(" ".join(notices)))
+        return Step(
+            replace(result, losses=tuple(losses)) if losses else result, ended, encodable(" ".join(notices))
+        )
 
     async def _interpreter(self) -> Interpreter:
         python = self._python

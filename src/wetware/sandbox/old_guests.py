@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["STEP_ENVIRONMENT_SOURCE", "background_work_source", "install_ahead_source", "resume_source"]
-__all__ += ["split_reply", "translate", "with_exit_code"]
+__all__ += ["PACKAGES_SOURCE", "split_reply", "translate", "with_exit_code"]
 
 _MODULES: Final = "__import__('sys').modules"
 _BACKGROUND_WORK: Final = "wetware.guest.background_work"
@@ -58,6 +58,11 @@ vars(runner).setdefault("_run_and_report", run_with_variables)
 """
 STEP_ENVIRONMENT_SOURCE: Final = f"__import__('builtins').exec({_PATCH_RUNNER!r}, {{'key': {_STEP_KEY!r}}})\n"
 """Prepares an interpreter of format 6 or later for the translation of `step_environment`."""
+
+PACKAGES_SOURCE: Final = (
+    f"[*({_MODULES}['wetware.guest.snippets']._runners[0].__dict__.get('_packages') or ())]"
+)
+"""Gives the requirements with which an interpreter was created, if it has recorded them."""
 
 # Formats 4 to 7 reopen their files at the old offsets, and cannot tell which have changed. So they lose all
 # to which invariant 5 of `guest/snapshot_resources.py` could apply.

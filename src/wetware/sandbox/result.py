@@ -53,7 +53,7 @@ class Result:
         memory: The memory in bytes, as the node reports it (`ProcessInfo.memory`).
         seconds: The elapsed time from the call to the result.
         item: The input item, for runs started by `Pool.map`; otherwise None.
-        losses: For a `Sandbox` or a kept sandbox, the state that it has lost before or during this snippet.
+        losses: What a `Sandbox`, a kept sandbox or an agent's session has lost before or during this step.
     """
 
     stdout_bytes: bytes

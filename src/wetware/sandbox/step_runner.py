@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import WetwareError
 from wetware.process.reasons import RESTART, Exited, Killed, Limit
+from wetware.process.stimuli import Kill
 from wetware.sandbox.replies import (
     encode_request,
     exceeded_limit,
@@ -190,11 +191,12 @@ class StepRunner:
 
     async def end_for_restart(self) -> None:
         """Make the idle process exit with the reason `RESTART`, or else kill it."""
-        try:
-            async with asyncio.timeout(INTERRUPT_GRACE_SECONDS + self.meter.seconds):
-                await self.streams.send(encode_request({"restart": RESTART.code}))
-                await self.streams.read_to_end()
-        except TimeoutError:
+        old_request = {"source": f"__import__('os')._exit({RESTART.code})", "name": "<restart>"}
+        request = {"restart": RESTART.code, **old_request, "values": {}, "files": {}}
+        await self.run(encode_request(request), INTERRUPT_GRACE_SECONDS + self.meter.seconds, None)
+        if self.meter.local is not None:
+            self.meter.local.executor.apply(Kill(self.meter.local.entry, RESTART))
+        if self.ended is None:
             await self.end(Killed())
 
     def _snippet_exit_reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:

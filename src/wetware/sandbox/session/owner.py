@@ -28,6 +28,8 @@ from wetware.errors import BrokenError, ClosedError, LocalError, SandboxBusyErro
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Save, Saving, State
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
+from wetware.sandbox.old_guests import PACKAGES_SOURCE
+from wetware.sandbox.result import Result
 from wetware.sandbox.session.launcher import Launched, Origin
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
@@ -36,7 +38,6 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 
     from wetware.base.snippet_request import Request
-    from wetware.sandbox.result import Result
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession
 
@@ -210,9 +211,15 @@ class SessionOwner:
         """Run a snippet in the current process, and replace that if it ends. The caller has the turn."""
         running = self.running
         request["name"] = f"<snippet {self.life.count_snippet()}>"
+        is_restart = request["source"] == "%restart"
+        if is_restart:  # an old or a damaged interpreter cannot ask for it
+            request |= {"source": PACKAGES_SOURCE, "quiet": True}
         result = await running.run(request, seconds, on_output)
         await self.place.confirm(result.reason)
         packages = running.steps.streams.reply.get("restart")
+        if is_restart and running.steps.ended is None:
+            packages = result.value or []
+            result = Result(stdout_bytes=b"", stderr_bytes=b"", reason=Exited(0), files=result.files)
         if packages is None and running.steps.ended is None:
             return result
         async with self.lock:  # now, or a waiting snippet would get the loss
