@@ -42,7 +42,7 @@ from wetware.guest.host_objects import CALL_LOGS
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
-from wetware.guest.processes import signals, spawning
+from wetware.guest.processes import listeners, signals, spawning
 from wetware.guest.relay import ACTIVE_RELAYS, Relay
 from wetware.guest.runner import (
     command_view,
@@ -98,6 +98,7 @@ class SnippetRunner:
         self.persistent = False
         self._inline_figures = self._survives_exit = self._keeps_modules = self._has_old_host = False
         self._gives_exit_code = False
+        self._known_ports: set[int] = set()
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
         self._has_input = False
@@ -445,6 +446,8 @@ class SnippetRunner:
         threads.pause_others(last_turn=True)
         if "action" in request:
             reply["version"] = snippet_request.VERSION
+        elif threads.has_other_threads() and not self._keeps_modules:
+            self._warn_of_listeners()
         if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
             hooks.RESTART_REQUESTS.clear()
             reply["restart"], self._short_value = self._packages or [], ""
@@ -455,6 +458,17 @@ class SnippetRunner:
             if signals.CONNECTED:
                 host.control_process(Operation.HOLD_OUTPUT, False)
                 spawning.STARTED.clear()
+
+    def _warn_of_listeners(self) -> None:
+        """Say once that a server in a thread is paused now. Its port still accepts clients, which then hang."""
+        ports = listeners.listening_ports()
+        for port in sorted(ports - self._known_ports):
+            flush_output()
+            problem = f"threads run only during snippets, so the server on port {port} answers only then"
+            _write_all(
+                2, f"note: {problem}: to serve commands too, start it as a background command\n".encode()
+            )
+        self._known_ports = ports
 
     def _detach_stdin(self) -> None:
         """Separate descriptor 0 from the requests, and keep it open for all snippets."""

@@ -6,12 +6,14 @@ import _socket
 import contextlib
 import errno
 import os
+import stat
 from typing import NamedTuple
 
 from wetware.base.process_calls import PASSED_PORT, Operation
 from wetware.guest import host
+from wetware.guest.processes import descriptors
 
-__all__ = ["Listener", "describe_listener", "pass_listener", "put_listener"]
+__all__ = ["Listener", "describe_listener", "listening_ports", "pass_listener", "put_listener"]
 
 
 class Listener(NamedTuple):
@@ -46,6 +48,18 @@ def describe_listener(descriptor: int) -> Listener | None:
         )
     finally:
         socket.detach()
+
+
+def listening_ports() -> set[int]:
+    """Return the ports on which this process listens."""
+    ports = set()
+    has_open_files = host.file_usage_flags() & ~host.FILES_ACCESSED_FLAG
+    for descriptor in range(3, descriptors.descriptor_upper_bound() if has_open_files else 0):
+        with contextlib.suppress(OSError):  # it is not open
+            listener = describe_listener(descriptor) if stat.S_ISSOCK(os.fstat(descriptor).st_mode) else None
+            if listener is not None and listener.is_listening:
+                ports.add(listener.port)
+    return ports
 
 
 def put_listener(descriptor: int, listener: Listener) -> bool:

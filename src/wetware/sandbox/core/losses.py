@@ -49,7 +49,7 @@ class LossKind(StrEnum):
     ENVIRONMENT = "environment"
     """It lacks environment variables that were asked for."""
     TEXT = "text"
-    """An older release has described it only in words."""
+    """It is described only in words: by an older release, or so that one can read it."""
 
 
 class Kept(StrEnum):

@@ -3,8 +3,8 @@
 Invariants:
 
 1. It runs one snippet or action at a time. Commands and file operations wait only for its start-up.
-2. With `step_limits`, it is killed if it uses more CPU time between two steps than one step may. Commands and
-   file operations count as steps.
+2. With `step_limits`, its subprocesses are ended if it uses more CPU time between two steps than one step
+   may. If it still computes, so is the process. Commands and file operations count as steps.
 """
 
 from __future__ import annotations
@@ -13,13 +13,16 @@ import asyncio
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.steps import QUEUES
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
 from wetware.process.reasons import NODE_CPU, Limit
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.lifecycle import END_SECONDS
+from wetware.sandbox.core.losses import Loss, LossKind
+from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
 from wetware.sandbox.replies import encode_request
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.sandbox.running import wait_for_delivery
@@ -32,8 +35,6 @@ if TYPE_CHECKING:
     from wetware.base.snippet_request import Request
     from wetware.sandbox.call_places import CallPlace
     from wetware.sandbox.connection import Connection
-    from wetware.sandbox.core.losses import Loss
-    from wetware.sandbox.guest_protocol import GuestProtocol
     from wetware.sandbox.installer import Installer
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, SessionLimits
@@ -42,6 +43,12 @@ if TYPE_CHECKING:
     from wetware.sandbox.traced_calls import TracedCalls
 
 __all__ = ["RunningInterpreter"]
+
+_KILL_ALL: Final = "__import__('os').kill(-1, 9)"
+_ENDED_JOBS: Final = (
+    "The background jobs were ended, because they used more than {:g} s of CPU time between steps. Start long "
+    "work with `commands.start` (in E2B's client, `background=True, timeout=0`), or raise `step_limits`."
+)
 
 
 class Listener(Protocol):
@@ -87,6 +94,7 @@ class RunningInterpreter:
     is_ready: bool = False
     _startup: Result | None = None  # until the first snippet reports it
     _connections: int = 0
+    _no_new_commands: asyncio.Lock = field(default_factory=asyncio.Lock)
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     @property
@@ -195,8 +203,9 @@ class RunningInterpreter:
     async def connect(self) -> AsyncIterator[Connection]:
         """Give access to the files and commands of the process. Raises `ClosedError`."""
         await self._start_up(DEFAULT_DEADLINE_SECONDS)
-        self.check_alive()
-        self._connections += 1
+        async with self._no_new_commands:
+            self.check_alive()
+            self._connections += 1
         self.steps.stop_idle_watch()
         try:
             yield self._connection
@@ -209,7 +218,25 @@ class RunningInterpreter:
     def watch_cpu(self, at_least: float = 0.0) -> None:
         """Bound the CPU time until the next step, unless a command runs."""
         if self.steps.has_step_limits and not self._connections:
-            self.steps.watch_cpu_between_steps(at_least or MIN_CPU_BETWEEN_STEPS, self.steps.end)
+            self.steps.watch_cpu_between_steps(at_least or MIN_CPU_BETWEEN_STEPS, self._on_overuse)
+
+    async def _on_overuse(self, exceeded: Limit) -> None:
+        if self.is_busy or not self.is_ready:  # during a snapshot or its start, no job is to blame
+            await self.steps.end(exceeded)
+        else:  # the next step cancels this task
+            await uninterrupted(self._end_detached_jobs(exceeded))
+
+    async def _end_detached_jobs(self, exceeded: Limit) -> None:
+        if self.is_busy or self._connections:  # a step has just begun, and would be killed too
+            return
+        async with self._no_new_commands, self._lock:
+            # The guest need not obey, so the limits of this request and the next watch end the process.
+            result = await self.steps.run(plain_request(_KILL_ALL, "<stop>"), END_SECONDS, None)
+            if not result.ok:  # it has no subprocess
+                await self.steps.end(exceeded)
+            elif self.listener is not None:
+                self.listener.on_losses([Loss(LossKind.TEXT, detail=_ENDED_JOBS.format(exceeded.allowed))])
+            self.steps.watch_cpu_between_steps(MIN_CPU_BETWEEN_STEPS, self.steps.end)
 
     # --- snapshots
     async def snapshot(self, *, force: bool = False) -> SavedSession:
