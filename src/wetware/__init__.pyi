@@ -11,8 +11,17 @@ from wetware.client.remote import RemoteNode, RemoteProcess
 from wetware.cluster.core.policy import Policy
 from wetware.cluster_client import ClusterClient, connect
 from wetware.cluster_node import Cluster
-from wetware.errors import WetwareError
+from wetware.errors import (
+    BrokenError,
+    ClosedError,
+    LimitError,
+    LocalError,
+    RemoteError,
+    SandboxBusyError,
+    WetwareError,
+)
 from wetware.host.extension import Extension
+from wetware.kept.records import NoSandboxError, StateLostError
 from wetware.kv.client import Store
 from wetware.leashes.leash import leash
 from wetware.node import (
@@ -31,6 +40,7 @@ from wetware.pool.supervisor import Backoff, Child, Supervisor
 from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
 from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.result import Result
+from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.services.blobs.client import Blobs
 from wetware.services.channels import Channel
 from wetware.services.http.capability import Http
@@ -49,8 +59,10 @@ __all__ = [
     "Backoff",
     "Blobs",
     "BlockingClient",
+    "BrokenError",
     "Channel",
     "Child",
+    "ClosedError",
     "Cluster",
     "ClusterClient",
     "DataAccess",
@@ -62,9 +74,13 @@ __all__ = [
     "Http",
     "Interpreter",
     "Jobs",
+    "LimitError",
     "LimitSpec",
     "Limits",
+    "LocalError",
     "Membrane",
+    "NameInUseError",
+    "NoSandboxError",
     "Node",
     "NotFoundError",
     "NotRunnableError",
@@ -75,14 +91,17 @@ __all__ = [
     "ProcessInfo",
     "Program",
     "RemoteCluster",
+    "RemoteError",
     "RemoteNode",
     "RemoteProcess",
     "Result",
     "Roaming",
     "Sandbox",
+    "SandboxBusyError",
     "Serve",
     "Service",
     "SpawnSpec",
+    "StateLostError",
     "Store",
     "Supervisor",
     "Tcp",

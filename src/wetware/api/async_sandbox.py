@@ -9,7 +9,7 @@ import asyncio
 import os
 from contextlib import nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Final, Literal, Never, Self, TypeVar, Unpack, cast
 
 from wetware.agents.async_session import StepInput, with_notice
 from wetware.api.backends import Backend, KeptBackend, SessionBackend
@@ -28,12 +28,20 @@ from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from pathlib import Path
 
+    from wetware.base.limit_table import LimitSpec
+    from wetware.sandbox.call_places import CallIn
     from wetware.sandbox.files import Files
     from wetware.sandbox.result import Result
+    from wetware.schema.capstore_capnp import CapStore
+    from wetware.services.outbound.grants import HttpGrant, TcpGrant
+    from wetware.spawn.spec import Dirs, IsolationMode
+    from wetware.spawn.usage import Usage
+    from wetware.wasm.limits import Limits
 
-__all__ = ["AsyncSandbox", "SandboxOptions"]
+__all__ = ["AUTO", "CALLER", "AsyncSandbox", "SandboxOptions", "given_options"]
 
 _T = TypeVar("_T")
 _OWN_OPTIONS: Final = frozenset({"name", "expires", "cluster", "template", "id"})
@@ -41,26 +49,29 @@ _INSTALL_SECONDS: Final = 600.0
 
 
 class SandboxOptions(InterpreterSpec, total=False):
-    """The options of a sandbox: the inputs, grants and limits of `InterpreterSpec`, and the following.
-
-    The defaults are `isolation="auto"`, `call_in="caller"`, and the limits of an agent's session.
-
-    Attributes:
-        name: Closing saves it under this name, and the same name opens it again, also in another program.
-            Pass its grants again then. `files`, `values`, `packages` and `imports` apply only to a new one.
-        expires: How long a named sandbox may stay unused before it is deleted; by default forever.
-        cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
-            client. By default, in this program.
-        template: Makes it a kept sandbox, whose packages, grants and limits come from this template of the
-            cluster; "" is the default one. The only other options are then `name`, `cluster` and
-            `env`, which cannot change later.
-        id: Opens the kept sandbox with this id.
-    """
+    """The parameters of `Sandbox`, for a dictionary of them."""
 
     expires: float | str | None
     cluster: Cluster | None
     template: str | None
     id: str | None
+
+
+class _Default(str):
+    """A default that a signature shows, but that differs from the same text as an argument."""
+
+    __slots__ = ()
+
+
+AUTO: Final = cast("IsolationMode", _Default("auto"))
+CALLER: Final = cast("CallIn", _Default("caller"))
+
+
+def given_options(arguments: Mapping[str, object]) -> SandboxOptions:
+    """Return the options that a caller has given, from the local variables of a sandbox's constructor."""
+    defaults = AsyncSandbox.__init__.__kwdefaults__ or {}
+    given = {name: arguments[name] for name, default in defaults.items() if arguments[name] is not default}
+    return cast("SandboxOptions", given | cast("dict[str, object]", arguments["refused"]))
 
 
 def _spec_of(options: SandboxOptions) -> InterpreterSpec:
@@ -141,14 +152,43 @@ class AsyncSandbox:
     If its interpreter ends, another one continues with its files. The next `run` then has `Result.losses`,
     or the next use of `files` or `commands` raises `StateLostError` once.
 
-    Args:
-        **options: See `SandboxOptions`.
+    It has the parameters of `Sandbox`.
 
     Attributes:
         name: Its name, or None.
     """
 
-    def __init__(self, **options: Unpack[SandboxOptions]) -> None:
+    def __init__(
+        self,
+        *,
+        name: str | None = None,
+        expires: float | str | None = None,
+        cluster: Cluster | None = None,
+        template: str | None = None,
+        id: str | None = None,  # noqa: A002 - a released name
+        values: Mapping[str, object] | None = None,
+        files: Mapping[str, bytes | str] | None = None,
+        env: Mapping[str, str] | None = None,
+        args: Sequence[str] = (),
+        packages: Sequence[str | Path] = (),
+        imports: Sequence[str] = (),
+        installable: Sequence[str] = (),
+        capabilities: Mapping[str, object] | None = None,
+        call_in: CallIn | None = CALLER,
+        dirs: Dirs = None,
+        http: HttpGrant = None,
+        tcp: TcpGrant = None,
+        executor: bool | Literal["cluster", "all"] = False,
+        cap_store: bool | CapStore = False,
+        limits: Limits | LimitSpec | None = None,
+        step_limits: Limits | LimitSpec | None = None,
+        pool_processes: int | None = None,
+        usage: Usage | None = None,
+        isolation: IsolationMode = AUTO,
+        isolation_label: str | None = None,
+        **refused: Never,
+    ) -> None:
+        options = given_options(locals())
         _check_options(options)
         is_kept = options.get("template") is not None or options.get("id") is not None
         placement = Placement(options.get("cluster"), needs_cluster=is_kept)

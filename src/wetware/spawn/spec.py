@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.wasi.setup import Directory
 
+    Dirs = Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
+
 __all__ = [
     "SERVE_GRANT",
     "VOLUME_PREFIX",
@@ -66,7 +68,7 @@ class CommonSpec(TypedDict, total=False):
     args: Sequence[str]
     name: str | None
     env: Mapping[str, str] | None
-    dirs: Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
+    dirs: Dirs
     limits: Limits | LimitSpec | None
     executor: bool | Literal["cluster", "all"]
     cap_store: bool | CapStore
