@@ -67,7 +67,7 @@ def test_five_tasks(sandbox, name):
 def test_errors_and_limits_are_results_and_the_state_stays(sandbox):
     with sandbox() as box:
         assert box.run("x = 1; 1 / 0").error.name == "ZeroDivisionError"
-        assert box.run("import sys; sys.exit(2)").exit_code == 1
+        assert box.run("import sys; sys.exit(2)").exit_code == 2
         assert box.run("while True: pass", timeout=0.2).reason.which == "deadline"
         assert box.run("[x, y, input()]", values={"y": 2}, stdin="3").value == [1, 2, "3"]
         with pytest.raises(FileNotFoundError) as missing:

@@ -63,8 +63,8 @@ class _Default(str):
     __slots__ = ()
 
 
-AUTO: Final = cast("IsolationMode", _Default("auto"))
-CALLER: Final = cast("CallIn", _Default("caller"))
+AUTO: Final[IsolationMode] = cast("IsolationMode", _Default("auto"))
+CALLER: Final[CallIn] = cast("CallIn", _Default("caller"))
 
 
 def given_options(arguments: Mapping[str, object]) -> SandboxOptions:

@@ -53,7 +53,7 @@ from wetware.guest.runner import (
     site_packages,
     time_zone,
 )
-from wetware.guest.runner.ending import end_program, flush_files
+from wetware.guest.runner.ending import end_program, exit_code, flush_files
 from wetware.guest.runner.output import flush_output, is_closed, open_output
 from wetware.guest.runner.report import is_out_of_memory, report, restore_emergency_memory_reserve
 from wetware.guest.runner.seeding import seed_generators
@@ -232,13 +232,10 @@ class SnippetRunner:
     def _report_exit(self, end: SystemExit) -> dict[str, object]:
         """Print what Python prints for `sys.exit`, and return the fields of the reply."""
         self._short_value = ""
-        if end.code is None or (isinstance(end.code, int) and end.code == 0):
+        code = exit_code(end)
+        if not code:
             return {}
-        if not isinstance(end.code, int):
-            with contextlib.suppress(Exception):  # the snippet may have closed or replaced the stream
-                sys.stderr.write(f"{end.code}\n")
         _print_calls()
-        code = end.code % (1 << 32) if isinstance(end.code, int) else 1
         return {"failed": True, "exit_code": code, "error": outcome.error_fields(end, "", self._max_value)}
 
     def _plain_value_field(self, value: object, *, is_stored: bool) -> dict[str, Any]:
@@ -460,7 +457,7 @@ class SnippetRunner:
                 spawning.STARTED.clear()
 
     def _warn_of_listeners(self) -> None:
-        """Say once that a server in a thread is paused now. Its port still accepts clients, which then hang."""
+        """Say once that a server in a thread is paused. Its port still accepts clients, which hang."""
         ports = listeners.listening_ports()
         for port in sorted(ports - self._known_ports):
             flush_output()

@@ -391,8 +391,10 @@ async def _wait_for_exit(
 async def start_or_withdraw(call: Sandbox_StartResults_Promise) -> Sandbox_StartResults:
     """Await the start of a kept sandbox's command. If cancelled, it leaves the node's queue, or is killed."""
 
-    def kill() -> None:  # the node's answer may be under way
-        _start_task(call.command.signal(number=int(SIGKILL)))
+    def kill() -> None:
+        # If the node's answer is under way, the signal takes effect although it is cancelled. Otherwise it
+        # waits for the start, and would keep that in the queue.
+        call.command.signal(number=int(SIGKILL)).cancel()
 
     return await await_or_undo(call, kill)
 

@@ -175,13 +175,13 @@ def install_ahead_source(command: str, cwd: str) -> str:
 
 
 def with_exit_code(result: Result) -> Result:
-    """Do the work of `exit_code` for an interpreter or a node up to 0.3.0, which has reported an exception."""
+    """Do the work of `exit_code` for an interpreter or node up to 0.3.0, which reports an exception."""
     error = result.error
     if error is None or result.reason != Exited(1):
         return result
     # Up to 0.2.0, only the printed traceback describes the exception.
     traceback = error.traceback if error.name else "".join(result.stderr.rpartition("Traceback (most")[1:])
-    found = re.search(r"^SystemExit(?:: (None|False|-?[0-9]{1,10}))?$", traceback, re.MULTILINE)
+    found = re.search(r"^  .*\nSystemExit(?:: (None|False|-?[0-9]{1,10}))?$", traceback, re.MULTILINE)
     if found is None or error.name not in ("", "SystemExit"):
         return result
     code = 0 if found[1] in (None, "None", "False") else int(found[1]) % (1 << 32)

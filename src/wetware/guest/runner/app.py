@@ -188,7 +188,7 @@ from wetware.guest.runner import (  # noqa: E402
     time_format,
     time_zone,
 )
-from wetware.guest.runner.ending import end_program  # noqa: E402
+from wetware.guest.runner.ending import end_program, exit_code  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.package_patches import STANDARD_LIBRARY_PATCHES, has_patch, patching  # noqa: E402
@@ -339,17 +339,6 @@ class _LazyLoggingStartTime:
         # The monotonic clock starts at zero with the process.
         logging._startTime = began = time.time_ns() - time.monotonic_ns()  # type: ignore[attr-defined]
         return now - began
-
-
-def _exit_code(end: SystemExit) -> int:
-    if end.code is None:
-        return 0
-    if isinstance(end.code, int):
-        # As on 64-bit Linux, a larger number gives -1. Its low bits could report success.
-        return (end.code if -(1 << 63) <= end.code < 1 << 63 else -1) & 0xFFFF_FFFF
-    with contextlib.suppress(Exception):  # converting it to text may fail
-        print(end.code, file=sys.stderr or sys.__stderr__)
-    return 1
 
 
 def _exit_immediately(status: int) -> None:
@@ -504,7 +493,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         if work():
             return None
     except SystemExit as end:
-        code = _exit_code(end)
+        code = exit_code(end)
     except BaseException as error:  # noqa: BLE001 - a program may raise anything
         code, out_of_memory = 1, is_out_of_memory(error)
         if is_interrupted := isinstance(error, KeyboardInterrupt):
@@ -519,7 +508,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
     del work
     end_program()
     if not code and (problem := unstarted.first_problem()):
-        code = _exit_code(SystemExit(problem))
+        code = exit_code(SystemExit(problem))
     if not flush_output():
         code = code or 1
     if is_interrupted and host.IN_SUBPROCESS:

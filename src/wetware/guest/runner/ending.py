@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import _io
 import atexit
+import contextlib
 import gc
 import logging
 import sys
@@ -18,10 +19,22 @@ from typing import Any, Final
 from wetware.guest import host, threads
 from wetware.guest.runner.output import flush_output
 
-__all__ = ["end_program", "flush_files"]
+__all__ = ["end_program", "exit_code", "flush_files"]
 
 atexit.unregister(logging.shutdown)  # `end_program` calls it only if the program added handlers
 _INITIAL_LOG_HANDLER_COUNT: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # noqa: SLF001 - there is no other way
+
+
+def exit_code(end: SystemExit) -> int:
+    """Return the code of `sys.exit`, and print its argument if that is no number."""
+    if end.code is None:
+        return 0
+    if isinstance(end.code, int):
+        # As on 64-bit Linux, a larger number gives -1. Its low bits could report success.
+        return (end.code if -(1 << 63) <= end.code < 1 << 63 else -1) & 0xFFFF_FFFF
+    with contextlib.suppress(Exception):  # converting it to text may fail
+        print(end.code, file=sys.stderr or sys.__stderr__)
+    return 1
 
 
 def end_program() -> None:

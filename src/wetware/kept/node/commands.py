@@ -15,6 +15,7 @@ from signal import SIGKILL
 from typing import TYPE_CHECKING, Final
 from weakref import WeakSet
 
+from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kept.records import CommandInfo
 from wetware.process.reasons import Limit
@@ -194,6 +195,9 @@ class Attachment(Command_Server):
         return output
 
     async def signal(self, *, number: int, context: object) -> None:
+        await uninterrupted(self._signal(number))  # see `start_or_withdraw`
+
+    async def _signal(self, number: int) -> None:
         await self._check()
         await (self._command.kill() if number == SIGKILL else self._command.client.signal(number=number))
 

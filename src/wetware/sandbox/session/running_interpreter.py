@@ -46,8 +46,8 @@ __all__ = ["RunningInterpreter"]
 
 _KILL_ALL: Final = "__import__('os').kill(-1, 9)"
 _ENDED_JOBS: Final = (
-    "The background jobs were ended, because they used more than {:g} s of CPU time between steps. Start long "
-    "work with `commands.start` (in E2B's client, `background=True, timeout=0`), or raise `step_limits`."
+    "The background jobs were ended, because they used more than {:g} s of CPU time between steps. Start "
+    "long work with `commands.start` (in E2B's client, `background=True, timeout=0`), or raise `step_limits`."
 )
 
 
@@ -232,10 +232,12 @@ class RunningInterpreter:
         async with self._no_new_commands, self._lock:
             # The guest need not obey, so the limits of this request and the next watch end the process.
             result = await self.steps.run(plain_request(_KILL_ALL, "<stop>"), END_SECONDS, None)
-            if not result.ok:  # it has no subprocess
+            if result.exit_code is None:
                 await self.steps.end(exceeded)
-            elif self.listener is not None:
-                self.listener.on_losses([Loss(LossKind.TEXT, detail=_ENDED_JOBS.format(exceeded.allowed))])
+            elif result.ok and self.listener is not None:  # otherwise they have just ended
+                self.listener.on_losses(
+                    [Loss(LossKind.TEXT, detail=_ENDED_JOBS.format(exceeded.allowed or 0))]
+                )
             self.steps.watch_cpu_between_steps(MIN_CPU_BETWEEN_STEPS, self.steps.end)
 
     # --- snapshots
