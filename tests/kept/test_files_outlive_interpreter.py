@@ -11,7 +11,7 @@ from tenant_cluster import TENANT
 import wetware
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import LimitError
-from wetware.host import run_clock
+from wetware.sandbox import step_clock
 from wetware.sandbox.snapshots.session_store import SessionStore
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
@@ -126,7 +126,7 @@ async def test_sandbox_behind_a_leash_counts_its_grace_in_its_own_time(tmp_path,
         await (await sandboxes_of(cluster)).create()
         (awake,) = cluster.kept[0].keeper().awake.values()
         assert awake.owner.running.steps.process is not awake.place.process
-        monkeypatch.setattr(run_clock, "own_time_limit", clock := Mock())
+        monkeypatch.setattr(step_clock, "own_time_limit", clock := Mock())
         assert awake.owner.running.steps.meter.grace(1) is clock.return_value
 
 

@@ -16,11 +16,11 @@ from wetware.process.reasons import DEADLINE, NODE_CPU, Limit
 from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterable
+    from collections.abc import Callable, Iterable
 
     from wetware.host.process import Process
 
-__all__ = ["RunClock", "elapsed_cap", "own_time", "own_time_limit"]
+__all__ = ["RunClock", "elapsed_cap", "own_time"]
 
 _SAMPLES_PER_TIMEOUT: Final = 50
 _MIN_INTERVAL_SECONDS: Final = 0.05
@@ -95,27 +95,8 @@ class RunClock:
         self._timer.cancel()
 
 
-async def own_time(process: Process, seconds: float) -> Limit:
+async def own_time(process: Process, seconds: float, granted: Iterable[object] = ()) -> Limit:
     """Like `asyncio.sleep`, by a `RunClock`. Return the reason of its expiry."""
     expiry: asyncio.Queue[Limit] = asyncio.Queue()
-    with contextlib.closing(RunClock(process, seconds, expiry.put_nowait)):
+    with contextlib.closing(RunClock(process, seconds, expiry.put_nowait, granted)):
         return await expiry.get()
-
-
-@contextlib.asynccontextmanager
-async def own_time_limit(
-    process: Process,
-    seconds: float,
-    granted: Iterable[object] = (),
-    on_expiry: Callable[[Limit], object] = lambda _: None,
-) -> AsyncIterator[asyncio.Timeout]:
-    """Like `asyncio.timeout`, by a `RunClock`."""
-
-    def expire(reason: Limit) -> None:
-        on_expiry(reason)
-        if not limit.expired():
-            limit.reschedule(0)
-
-    async with asyncio.timeout(None) as limit:
-        with contextlib.closing(RunClock(process, seconds, expire, granted)):
-            yield limit

@@ -306,7 +306,7 @@ class Commands:
                     tasks.callback(_start_task(_feed(command, stdin)).cancel)
                     if max_cpu is not None:
                         watch = CpuWatch(meter.cpu_and_memory, used, max_cpu, partial(expire, limit))
-                        tasks.callback(watch.task.cancel)
+                        tasks.callback(watch.cancel)
                     if not await collected.read_from(command):
                         await command.kill()
                     return await command._exit_reason()  # noqa: SLF001 - as above

@@ -43,7 +43,7 @@ def step_values(limits: Limits) -> dict[str, float]:
     return {name: value for name, value in limits.as_dict().items() if name in _STEP_LIMITS}
 
 
-async def expire(limit: asyncio.Timeout, _why: Limit | None = None) -> None:
+async def expire(limit: asyncio.Timeout, _why: Limit) -> None:
     """Make a timeout expire now: the `stop` of a `CpuWatch` over a step."""
     if not limit.expired():
         limit.reschedule(0)
@@ -60,7 +60,6 @@ class CpuWatch:
 
     Attributes:
         exceeded: That limit, or None.
-        task: The task that watches. Cancel it to stop watching.
     """
 
     def __init__(
@@ -72,10 +71,21 @@ class CpuWatch:
     ) -> None:
         self.exceeded: Limit | None = None
         self._measure, self._stop = measure, stop
-        self.task = asyncio.create_task(self._watch(used, allowed))
+        # Most watches end before their first measurement, and a timer is much cheaper than a task.
+        delay = 0.0 if used is None else allowed / _CORES
+        self._waiting: asyncio.TimerHandle | asyncio.Task[None] = asyncio.get_running_loop().call_later(
+            delay, self._start, used, allowed
+        )
+
+    def _start(self, used: float | None, allowed: float) -> None:
+        self._waiting = asyncio.create_task(self._watch(used, allowed))
+
+    def cancel(self) -> None:
+        """Stop watching."""
+        self._waiting.cancel()
 
     async def _watch(self, start: float | None, allowed: float) -> None:
-        used, delay = 0.0, 0.0 if start is None else allowed / _CORES
+        used = delay = 0.0
         while used <= allowed:
             await asyncio.sleep(delay)
             before = used

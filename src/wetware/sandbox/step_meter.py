@@ -14,7 +14,7 @@ from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
     from contextlib import AbstractAsyncContextManager
 
     from wetware.host.process import Process
@@ -82,23 +82,30 @@ class StepMeter:
     def time_limit(
         self, seconds: float, on_expiry: Callable[[Limit], object]
     ) -> AbstractAsyncContextManager[asyncio.Timeout]:
-        """Limit a step. If it is counted in the process's own time, `on_expiry` learns why it has expired."""
-        if not self._in_own_time or self.process is None:
-            return timeout_excluding_approval_waits(seconds, self._granted)
-        # These modules load the RPC layer.
-        if self.local is None:
-            from wetware.sandbox.remote_clock import remote_time_limit
-
-            return remote_time_limit(self.process.sandbox, seconds, self._granted, on_expiry)
-        from wetware.host.run_clock import own_time_limit
-
-        return own_time_limit(self.local, seconds, self._granted, on_expiry)
+        """Limit a step. `on_expiry` gets the reason if that is not the deadline, but an overloaded node."""
+        if self._in_own_time:
+            return self._own_time_limit(seconds, self._granted, on_expiry)
+        return timeout_excluding_approval_waits(seconds, self._granted)
 
     def grace(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
         """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
-        in_own_time = self._in_own_time or self.local is not None
-        meter = StepMeter(self.process, self.limits, local=self.local, in_own_time=in_own_time)
-        return meter.time_limit(seconds, lambda _: None)
+        if self._in_own_time or self.local is not None:
+            return self._own_time_limit(seconds, (), lambda _: None)
+        return asyncio.timeout(seconds)
+
+    def _own_time_limit(
+        self, seconds: float, granted: Iterable[Client], on_expiry: Callable[[Limit], object]
+    ) -> AbstractAsyncContextManager[asyncio.Timeout]:
+        from wetware.sandbox import step_clock  # loads the RPC layer
+
+        def sleep(left: float) -> Awaitable[Limit]:
+            from wetware.host.run_clock import own_time  # likewise
+
+            if self.local is not None:
+                return own_time(self.local, left, granted)
+            return step_clock.remote_time(cast("SessionProcess", self.process).sandbox, left, granted)
+
+        return step_clock.own_time_limit(sleep, seconds, on_expiry)
 
     async def timeout_note(self, reason: ExitReason, cpu_before: float) -> bytes:
         """Return a line for standard error if isolation has contributed to a step's timeout."""

@@ -184,7 +184,7 @@ class StepRunner:
             return None, (watch and watch.exceeded) or expiries[-1]
         finally:
             if watch is not None:
-                watch.task.cancel()
+                watch.cancel()
         if reply is None and self.ended is None:
             return None, Limit("output", len(streams.output) + len(streams.errors), self.meter.max_output)
         return reply, None
@@ -252,5 +252,5 @@ class StepRunner:
     def stop_idle_watch(self, _exit: object = None) -> None:
         """End `watch_cpu_between_steps`."""
         if self._idle_watch is not None:
-            self._idle_watch.task.cancel()
+            self._idle_watch.cancel()
             self._idle_watch = None

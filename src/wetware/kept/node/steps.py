@@ -80,5 +80,5 @@ class Steps:
         with self.running() as share, contextlib.ExitStack() as tasks:
             tasks.callback(asyncio.create_task(watch_time()).cancel)
             if self.limits.cpu is not None:
-                tasks.callback(CpuWatch(measure, 0.0, self.limits.cpu, stop).task.cancel)
+                tasks.callback(CpuWatch(measure, 0.0, self.limits.cpu, stop).cancel)
             yield

@@ -514,10 +514,11 @@ class SessionOwner:
 
     def set_timer(self) -> None:
         """Plan the next round of saves, after an event of `life`."""
+        # An idle time only moves later, and leaving the timer alone makes each snippet faster.
+        is_planned = self._timer is not None or self.life.idle == math.inf
+        if is_planned and self.life.state is State.AWAKE and self.life.saving is not Saving.CHECKPOINTS:
+            return
         if self._timer is not None:
-            # An idle time only moves later, and leaving the timer alone makes each snippet faster.
-            if self.life.state is State.AWAKE and self.life.saving is not Saving.CHECKPOINTS:
-                return
             self._timer.cancel()
         delay = self.life.next_deadline(self.activity()) - time.monotonic()
         self._timer = (
