@@ -197,7 +197,7 @@ def test_snippet_that_leaves_a_server_in_a_thread_is_told_once(sandbox):
 def test_signatures_name_and_document_every_option():
     signature = inspect.signature(wetware.Sandbox)
     assert signature == inspect.signature(wetware.AsyncSandbox)
-    assert signature.parameters.keys() == {*SandboxOptions.__annotations__, "refused"}
+    assert signature.parameters.keys() == {*SandboxOptions.__annotations__, "options"}
     assert all(f"{name}: " in wetware.Sandbox.__doc__ for name in signature.parameters)
     assert signature.parameters["isolation"].default == "auto"
     with pytest.raises(wetware.LocalError, match="cannot take isolation"):

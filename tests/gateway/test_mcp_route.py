@@ -21,6 +21,7 @@ from wetware.gateway.headers import read_headers
 from wetware.gateway.server import HttpGateway
 from wetware.gateway.sessions import EmbeddedBackend
 from wetware.gateway.settings import Settings
+from wetware.sandbox.files import Files
 from wetware.services.blobs.client import Blobs
 from wetware.tokens.agent_methods import AgentMethods
 from wetware.wasm.python.command_files import shell_commands
@@ -224,7 +225,7 @@ async def test_notification_cancels_only_the_call_of_its_own_client(gateway, cap
         await until(lambda: any(box.life.uses for box in awake(gateway)))
         await send(stranger, *cancel, {header: own})
         await send(http, *cancel, {header: sibling})
-        await awake(gateway)[0].python.files.write("go", "")
+        await Files(awake(gateway)[0].owner.running.connect).write("go", "")
         assert "kept" in (await request).text
 
         request = post(http, LEGACY, "run_python", source=SLEEP, session="s")
@@ -262,7 +263,7 @@ async def test_shell_shares_files_with_python_and_has_the_deadline_of_its_templa
         )
         assert (answer.is_error, "3" in answer.structured_content["end"]) == (True, True)
         assert (await run(client, "open('a').read()", session="default"))["value"] == repr("b\n")
-        await awake(gateway)[0].python.stop()
+        await awake(gateway)[0].owner.running.close()
         await until(lambda: not awake(gateway))
         answers = [await client.call_tool("run_shell", {"command": ":"}) for _ in range(2)]
         assert ["restarted" in each.content[0].text for each in answers] == [True, False]

@@ -71,7 +71,7 @@ def given_options(arguments: Mapping[str, object]) -> SandboxOptions:
     """Return the options that a caller has given, from the local variables of a sandbox's constructor."""
     defaults = AsyncSandbox.__init__.__kwdefaults__ or {}
     given = {name: arguments[name] for name, default in defaults.items() if arguments[name] is not default}
-    return cast("SandboxOptions", given | cast("dict[str, object]", arguments["refused"]))
+    return cast("SandboxOptions", given | cast("dict[str, object]", arguments["options"]))
 
 
 def _spec_of(options: SandboxOptions) -> InterpreterSpec:
@@ -186,16 +186,16 @@ class AsyncSandbox:
         usage: Usage | None = None,
         isolation: IsolationMode = AUTO,
         isolation_label: str | None = None,
-        **refused: Never,
+        **options: Never,
     ) -> None:
-        options = given_options(locals())
-        _check_options(options)
-        is_kept = options.get("template") is not None or options.get("id") is not None
-        placement = Placement(options.get("cluster"), needs_cluster=is_kept)
-        self.name = options.get("name")
-        self._core = _Core(placement, partial(_start_backend, placement, options))
-        self._is_stored = self.name is not None or options.get("id") is not None
-        self._may_install = is_kept or bool(options.get("installable"))
+        given = given_options(locals())
+        _check_options(given)
+        is_kept = given.get("template") is not None or given.get("id") is not None
+        placement = Placement(given.get("cluster"), needs_cluster=is_kept)
+        self.name = given.get("name")
+        self._core = _Core(placement, partial(_start_backend, placement, given))
+        self._is_stored = self.name is not None or given.get("id") is not None
+        self._may_install = is_kept or bool(given.get("installable"))
 
     @property
     def id(self) -> str:

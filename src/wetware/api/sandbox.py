@@ -116,7 +116,7 @@ class Sandbox(Blocking[AsyncSandbox]):
         isolation: "process" for a confined operating-system process, or "shared" for the node's own. "auto"
             is "process" if the system supports that. `HostSpec` has further modes.
         isolation_label: Only sandboxes with the same label can follow each other in one process.
-        **refused: Any other argument raises an error that names the right one.
+        **options: Any other argument raises an error that names the right one.
 
     Attributes:
         name: Its name, or None.
@@ -153,14 +153,14 @@ class Sandbox(Blocking[AsyncSandbox]):
         usage: Usage | None = None,
         isolation: IsolationMode = AUTO,
         isolation_label: str | None = None,
-        **refused: Never,
+        **options: Never,
     ) -> None:
-        options = given_options(locals())
+        given = given_options(locals())
         if is_async_client(cluster):
             raise LocalError(
                 "this `cluster` belongs to an event loop: use `AsyncSandbox`, or pass a `BlockingClient`"
             )
-        box = AsyncSandbox(**run_in_background(lambda: with_async_grants(options)))
+        box = AsyncSandbox(**run_in_background(lambda: with_async_grants(given)))
         Blocking(ready(box))._wait(AsyncSandbox.__aenter__)  # noqa: SLF001 - of the base class
         self._wrap(box)
 

@@ -31,6 +31,7 @@ async def own_time_limit(
 ) -> AsyncIterator[asyncio.Timeout]:
     """Like `asyncio.timeout`, by a function that sleeps in a process's own time and returns the verdict."""
     head_start = min(_HEAD_START_SECONDS, seconds / 10)
+    waiting: asyncio.TimerHandle | asyncio.Task[None]
 
     async def watch() -> None:
         verdict = await sleep(seconds - head_start)
@@ -43,7 +44,6 @@ async def own_time_limit(
         waiting = asyncio.create_task(watch())
 
     async with asyncio.timeout(None) as limit:
-        waiting: asyncio.TimerHandle | asyncio.Task[None]
         waiting = asyncio.get_running_loop().call_later(head_start, start_watch)
         try:
             yield limit
