@@ -72,8 +72,10 @@ async def test_timers_of_a_sandbox_are_bounded(tmp_path):
         timers = [sandbox.timer(seconds=900) for _ in range(sandbox_capability.MAX_COMMANDS + 1)]
         with pytest.raises(wetware.LimitError):
             await sandbox.timer(seconds=900)
+        await python.close()  # or each ended process would leave its timers on the node
         for timer in timers:
-            timer.cancel()
+            with pytest.raises(wetware.WetwareError, match="has ended"):
+                await timer
 
 
 @pytest.mark.slow

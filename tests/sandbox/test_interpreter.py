@@ -255,3 +255,14 @@ async def test_invalid_file_name_leaves_the_session_alive(node):
             with pytest.raises(LocalError, match="invalid file name"):
                 await python.run("a", files={name: ""})
         assert (await python.run("a", files={"/..x": ""})).value == 1
+
+
+@pytest.mark.slow
+async def test_paused_interpreter_outlasts_its_idle_time(node):
+    async with node.interpreter() as python:
+        await python.run("x = 1")
+        await python.pause()
+        python.life.set_idle(0)
+        await python._owner.make_due_saves()
+        python.life.set_idle(900)
+        assert (await python.run("x")).value == 1

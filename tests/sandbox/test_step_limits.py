@@ -164,3 +164,15 @@ async def test_stopping_node_saves_the_limits_that_the_client_enforces(tmp_path)
 async def test_limit_that_cannot_apply_to_a_step_is_refused(node):
     with pytest.raises(LocalError, match="pass memory in `limits`"):
         node.interpreter(step_limits=Limits(memory="1GiB"))
+
+
+@pytest.mark.slow
+async def test_incomplete_reply_to_the_end_of_jobs_does_not_stop_the_watch():
+    incomplete = REPLY_EARLY.replace('{"done": True}', "{}") + SPIN
+    job = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.05)\n" + SPIN
+    async with Node() as node, node.interpreter(step_limits={"deadline": 1}) as python:
+        await python.run(f"import os, subprocess; subprocess.Popen(['python', '-c', {job!r}])", timeout=900)
+        await python.run(f"os.kill = lambda *_: exec({incomplete!r})", timeout=900)
+        await python.files.write("go", "")
+        await until(lambda: python.ended)
+        assert python.ended.which == "cpu"

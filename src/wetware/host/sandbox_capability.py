@@ -152,7 +152,15 @@ class SandboxFacade(Sandbox_Server):
         if self._timers.locked():
             raise LimitError("the sandbox has a timer for each possible step: cancel one", limit="timers")
         async with self._timers:
-            return {"starved": (await own_time(self._process, seconds)).which == NODE_CPU}
+            clock = asyncio.create_task(own_time(self._process, seconds))
+            ended = asyncio.create_task(self._process.monitor())  # or it would be sampled, and kept, for ever
+            try:
+                await asyncio.wait([clock, ended], return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                clock.cancel()
+                ended.cancel()
+        self.check_running()
+        return {"starved": clock.result().which == NODE_CPU}
 
     @cached_property
     def _access(self) -> SandboxAccess:

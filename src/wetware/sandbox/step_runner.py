@@ -201,8 +201,7 @@ class StepRunner:
 
     def _snippet_exit_reason(self, reply: dict[str, Any] | None, stopped: ExitReason | None) -> ExitReason:
         if reply is None or "done" not in reply:  # no "done": the snippet raised SystemExit
-            assert self.ended is not None
-            return self.ended
+            return self.ended or Exited(1)  # its code can write such a reply, and keep running
         if reply.get("interrupted"):
             return stopped or Killed()
         if reply.get("starved"):

@@ -138,6 +138,7 @@ class Lifecycle:
         self._retry_at = self._retry_seconds = 0.0
         self._has_save_failed = False  # in this round
         self.has_rescued_files = False
+        self._was_saved_whole = False  # when its last process ended
         self._last_restart = 0
 
     def set_idle(self, seconds: float) -> None:
@@ -197,7 +198,8 @@ class Lifecycle:
 
     def _variables_due(self, activity: Activity) -> float:
         is_held = self.state is State.ASLEEP and self.has_rescued_files and self.saving is Saving.NEVER
-        if not (self._can_capture(activity) or is_held):
+        # Files that nobody has asked for expire, but a paused session waits for its user.
+        if not (self._can_capture(activity) or (is_held and not self._was_saved_whole)):
             return math.inf
         due = math.inf if self.uses else self.last_used + self.idle
         if self.saving is Saving.CHECKPOINTS and self.changed_at is not None and not activity.commands:
@@ -306,6 +308,7 @@ class Lifecycle:
     # --- its process
     def fell_asleep(self) -> None:
         """Record that it was saved, and its process ends."""
+        self._was_saved_whole = True
         if self.state is not State.CLOSED:
             self.state, self.has_rescued_files = State.ASLEEP, self.saving is Saving.NEVER
 
@@ -352,6 +355,7 @@ class Lifecycle:
     def recovered(self, loss: Loss) -> None:
         """Record that its process has ended with a loss, and that its next use starts another."""
         self.report(loss)
+        self._was_saved_whole = False
         self.restarts += 1
         self._last_restart = self.losses.last if loss.kind is LossKind.RESTART else 0
         if self.state is not State.CLOSED:

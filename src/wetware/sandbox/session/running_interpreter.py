@@ -231,14 +231,16 @@ class RunningInterpreter:
             return
         async with self._no_new_commands, self._lock:
             # The guest need not obey, so the limits of this request and the next watch end the process.
-            result = await self.steps.run(plain_request(_KILL_ALL, "<stop>"), END_SECONDS, None)
+            try:
+                result = await self.steps.run(plain_request(_KILL_ALL, "<stop>"), END_SECONDS, None)
+            finally:
+                self.steps.watch_cpu_between_steps(MIN_CPU_BETWEEN_STEPS, self.steps.end)
             if result.exit_code is None:
                 await self.steps.end(exceeded)
             elif result.ok and self.listener is not None:  # otherwise they have just ended
                 self.listener.on_losses(
                     [Loss(LossKind.TEXT, detail=_ENDED_JOBS.format(exceeded.allowed or 0))]
                 )
-            self.steps.watch_cpu_between_steps(MIN_CPU_BETWEEN_STEPS, self.steps.end)
 
     # --- snapshots
     async def snapshot(self, *, force: bool = False) -> SavedSession:
