@@ -13,12 +13,12 @@ from tenant_cluster import SLEEPER
 
 from wetware import Node, Usage
 from wetware.agents.options import SessionSpec
+from wetware.base.installation import INSTALLER_NAME
 from wetware.client.remote import RemoteProcess, RemoteSpawnSpec
 from wetware.errors import WetwareError
 from wetware.guest.session import ChildSpec
 from wetware.host.spawn_plan import NodeSpawnSpec
 from wetware.sandbox import interpreter, packages, run
-from wetware.sandbox.installer import CAPABILITY_NAME
 from wetware.services.volumes import VolumeServer
 from wetware.spawn.arguments import OPTIONS, check_values
 from wetware.tokens.templates import TEMPLATE_KEYS
@@ -141,7 +141,7 @@ async def samples(world, path, seen):
         "files": ({"a": "the file"}, sent("the file")),
         "packages": (["tiny"], sent("'tiny'")),
         "imports": (["decimal"], sent("'decimal'")),
-        "installable": (["tiny"], has("capabilities", CAPABILITY_NAME)),
+        "installable": (["tiny"], has("capabilities", INSTALLER_NAME)),
         "shell": (True, lambda plan: json.dumps(SHELL_SOURCE_PREFIX)[1:-1].encode() in plan["stdin"]),
         "cwd": ("/the/folder", sent("/the/folder"), ("shell", True)),
         "pool_processes": (3, lambda plan: "3" in plan["env"].values()),

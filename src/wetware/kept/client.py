@@ -345,12 +345,12 @@ class KeptSandbox:
     @cached_property
     def files(self) -> Files:
         """Its files, like `Interpreter.files`."""
-        return self._connection.files()
+        return self._connection.files
 
     @cached_property
     def commands(self) -> Commands:
         """Runs commands, like `Interpreter.commands`. A started command outlives this client."""
-        return self._connection.commands()
+        return self._connection.commands
 
     async def list_commands(self) -> list[CommandInfo]:
         """Return its running commands, whichever client has started them."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import errno
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, TypeVar
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 from wetware.sandbox.commands import Command, Commands
 from wetware.sandbox.connection import Connection, os_error
 from wetware.sandbox.files import Files
+from wetware.sandbox.running import start_task
 from wetware.sandbox.step_meter import StepMeter
 from wetware.wasm.limits import Limits
 
@@ -26,26 +26,21 @@ _T = TypeVar("_T")
 
 
 class KeptConnection(Connection):
-    """The connection to a kept sandbox. Any call can be slow, because it may wake the sandbox."""
+    """The connection to a kept sandbox. Any call can be slow, because it may wake the sandbox.
+
+    Attributes:
+        files, commands: The sandbox's. The results of commands report no CPU time and no memory.
+    """
 
     def __init__(self, sandbox: KeptSandbox, wait: Wait) -> None:
         self.sandbox = self._kept = sandbox
         self.meter = StepMeter(None, Limits())
+        self.files = Files(lambda: nullcontext(self))
+        self.commands = Commands(lambda: nullcontext(self), starts_may_queue=True)
         self._wait = wait
 
     async def wait(self, call: Awaitable[_T]) -> _T:
         return await self._wait(call)
-
-    async def call(self, call: Awaitable[_T]) -> _T:
-        return await self._wait(call)
-
-    def files(self) -> Files:
-        """Return the sandbox's files."""
-        return Files(lambda: nullcontext(self))
-
-    def commands(self) -> Commands:
-        """Return the sandbox's commands. Their results report no CPU time and no memory."""
-        return Commands(lambda: nullcontext(self), starts_may_queue=True)
 
     async def attach(self, pid: int) -> Command:
         """See `KeptSandbox.attach`."""
@@ -59,8 +54,7 @@ class _AttachedCommand(Command):
     """Stops waiting for the exit once it is unused. Otherwise each `attach` would leave a call open."""
 
     def __init__(self, connection: Connection, client: CommandClient, pid: int) -> None:
-        super().__init__(connection, client, pid, asyncio.create_task(connection.wait(client.wait())))
-        self._exit.add_done_callback(lambda done: done.cancelled() or done.exception())
+        super().__init__(connection, client, pid, start_task(connection.wait(client.wait())))
 
     def __del__(self) -> None:
         if not (loop := self._exit.get_loop()).is_closed():

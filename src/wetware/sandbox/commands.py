@@ -17,7 +17,7 @@ import time
 from collections.abc import Sequence
 from functools import partial
 from signal import SIGKILL
-from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, Unpack
 
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
@@ -29,7 +29,7 @@ from wetware.process.reasons import NODE_CPU, Exited, Limit
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import apply_output_limit, as_bytes
-from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder, streaming
+from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder, start_task, streaming
 from wetware.sandbox.step_limits import CpuWatch, expire
 from wetware.spawn.process_info import reason_of
 from wetware.wasm.sandbox_access import CHUNK_BYTES
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output", "start_or_withdraw"]
 
-_T = TypeVar("_T")
 _KILL_CHECK_SECONDS: Final = 1.0
 _MAX_KILL_CHECKS: Final = 60
 _TIMEOUT_OF_A_SNIPPET: Final = -1.0
@@ -133,7 +132,7 @@ class Command:
     async def __aiter__(self) -> AsyncIterator[Output]:
         while self._has_more or self._reading is not None:
             # The call outlives a cancelled reader, or the output that it has taken would be lost.
-            reading = self._reading = self._reading or _start_task(self._read())
+            reading = self._reading = self._reading or start_task(self._read())
             output = await asyncio.shield(reading)
             if self._reading is reading:  # else another reader has taken it
                 self._reading = None
@@ -231,7 +230,7 @@ class Commands:
                 del call  # or a traceback would keep the command's buffers on the node
             if reply.errno:
                 raise os_error(reply.errno, problem=reply.problem)
-            ended = _start_task(_wait_for_exit(connection, reply.command, stack.pop_all()))
+            ended = start_task(_wait_for_exit(connection, reply.command, stack.pop_all()))
         started = self._running[ended] = Command(connection, reply.command, reply.pid, ended)
         started._step_output = reply.step_output  # noqa: SLF001 - of this module
         ended.add_done_callback(self._running.pop)
@@ -303,7 +302,7 @@ class Commands:
                     if step_output := command._step_output:  # noqa: SLF001 - of this module
                         collected.limit = step_output
                         limit.reschedule(None)  # only the node knows the template's deadline, and its load
-                    tasks.callback(_start_task(_feed(command, stdin)).cancel)
+                    tasks.callback(start_task(_feed(command, stdin)).cancel)
                     if max_cpu is not None:
                         watch = CpuWatch(meter.cpu_and_memory, used, max_cpu, partial(expire, limit))
                         tasks.callback(watch.cancel)
@@ -328,7 +327,7 @@ class Commands:
 
     async def _confirm_kill(self, connection: Connection) -> None:
         """Wait while a worker computes instead of handling a kill. Raises `SandboxEndedError`."""
-        answered = _start_task(connection.wait(connection.sandbox.file(operation="stat", path=b"/")))
+        answered = start_task(connection.wait(connection.sandbox.file(operation="stat", path=b"/")))
         try:
             cpu = -1.0
             for _ in range(_MAX_KILL_CHECKS):
@@ -346,11 +345,9 @@ class Commands:
 
 class _CollectedOutput:
     def __init__(self, limit: int, on_output: Callable[[str], object] | None) -> None:
-        self.output, self.errors = streams = bytearray(), bytearray()
+        self.output, self.errors = bytearray(), bytearray()
         self.limit = limit
-        self._forwarders = (
-            [] if on_output is None else [(OutputForwarder(on_output), each) for each in streams]
-        )
+        self._forwarder = None if on_output is None else OutputForwarder(on_output)
 
     @property
     def is_over_limit(self) -> bool:
@@ -363,22 +360,15 @@ class _CollectedOutput:
             self.errors += stderr
             if self.is_over_limit:
                 return False
-            for forwarder, stream in self._forwarders:
-                forwarder.forward_new_text(stream)
+            if self._forwarder is not None:
+                self._forwarder.forward(self.output, self.errors)
         return True
 
     def finish(self, reason: ExitReason) -> ExitReason:
         reason = apply_output_limit(reason, self.output, self.errors, self.limit)
-        for forwarder, stream in self._forwarders:
-            forwarder.forward_remaining_text(stream)
+        if self._forwarder is not None:
+            self._forwarder.forward(self.output, self.errors, final=True)
         return reason
-
-
-def _start_task(work: Awaitable[_T]) -> asyncio.Task[_T]:
-    """Start a task whose error is not logged if its result is no longer wanted."""
-    task = asyncio.ensure_future(work)
-    task.add_done_callback(lambda done: done.cancelled() or done.exception())
-    return task
 
 
 async def _wait_for_exit(
@@ -400,11 +390,11 @@ async def start_or_withdraw(call: Sandbox_StartResults_Promise) -> Sandbox_Start
 
 
 async def _start_or_kill(call: Awaitable[Sandbox_StartResults]) -> Sandbox_StartResults:
-    starting = _start_task(call)
+    starting = start_task(call)
     try:  # not cancelled, because the command could then start without a handle
         return await asyncio.shield(starting)
     except asyncio.CancelledError:
-        _start_task(_kill_once_started(starting))
+        start_task(_kill_once_started(starting))
         del starting  # as in `Commands._start`
         raise
 

@@ -55,11 +55,12 @@ class Connection:
         LocalError: Its node offers no access to sandboxes.
     """
 
+    _node: _RemoteNode | None = None
+
     def __init__(self, meter: StepMeter, ended: Callable[[], Awaitable[ExitReason]]) -> None:
         self.meter = meter
         self._ended = ended
         process = cast("Process | _RemoteProcess", meter.process)
-        self._node: _RemoteNode | None = None
         if isinstance(process, Process):
             import wetware.capnp.rpc.vat  # noqa: F401 - lets a server become a capability
             from wetware.host.sandbox_capability import SandboxFacade

@@ -31,7 +31,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.installation import (
     ANY_PACKAGE,
     ANY_VERSION,
-    INSTALLER_NAME,
     Delivery,
     has_version_bound,
     is_emscripten_wheel,
@@ -57,12 +56,10 @@ if TYPE_CHECKING:
 
     from wetware.wasm.python.wheels import Wheel
 
-__all__ = ["CAPABILITY_NAME", "Installer"]
+__all__ = ["Installer"]
 
 _log: Final = logging.getLogger(__name__)
 
-CAPABILITY_NAME: Final = INSTALLER_NAME
-"""Saved sessions know this name, and the signatures of `Installer`'s methods."""
 MAX_DOWNLOADS: Final = 32
 MAX_INSTALL_BYTES: Final = 64 << 20
 MAX_UNREAD_BYTES: Final = 256 << 20
@@ -132,6 +129,7 @@ class Installer:
 
     `listed` is the `packages` of the account's policy. A dependency that it lacks is installed, and logged.
     `native` says whether the sandbox can link the native modules that it installs.
+    Saved sessions know `INSTALLER_NAME`, and the signatures of these methods.
     """
 
     has_sent_native = False

@@ -26,7 +26,7 @@ from wetware.sandbox.replies import extracting_reply
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine
 
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
@@ -38,6 +38,7 @@ __all__ = [
     "OutputForwarder",
     "end_of_output",
     "read_until_eof",
+    "start_task",
     "streaming",
     "wait_for_delivery",
 ]
@@ -107,9 +108,7 @@ class ActiveRun:
         self.token = token
         self.max_output = max_output
         self.output, self.errors = bytearray(), bytearray()
-        self._forwarders = (
-            None if on_output is None else (OutputForwarder(on_output, token), OutputForwarder(on_output))
-        )
+        self._forwarder = None if on_output is None else OutputForwarder(on_output, token)
         self._kill_task: asyncio.Future[Any] | None = None
 
     async def finish(self) -> tuple[ExitReason, ProcessInfo | None]:
@@ -161,9 +160,8 @@ class ActiveRun:
 
     def flush_output(self) -> None:
         """Pass the remaining output to `on_output`. The snippet's reply must already be removed from it."""
-        if self._forwarders is not None:
-            self._forwarders[0].forward_remaining_text(self.output)
-            self._forwarders[1].forward_remaining_text(self.errors)
+        if self._forwarder is not None:
+            self._forwarder.forward(self.output, self.errors, final=True)
 
     def _read_nowait(self) -> None:
         self.output += self.process.stdout.read_nowait()
@@ -216,48 +214,43 @@ class ActiveRun:
 
     def _deliver_and_limit_output(self) -> None:
         """Deliver new output, and kill the snippet if it has exceeded its output limit."""
-        if self._forwarders is not None:
-            self._forwarders[0].forward_new_text(self.output)
-            self._forwarders[1].forward_new_text(self.errors)
+        if self._forwarder is not None:
+            self._forwarder.forward(self.output, self.errors)
         if (
             self.token
             and self._kill_task is None
             and len(self.output) + len(self.errors) > self.max_output
             and self.token.encode() not in self.output
         ):
-            self._kill_task = asyncio.ensure_future(self._kill())
-            self._kill_task.add_done_callback(_ignore_kill_error)
+            self._kill_task = start_task(self._kill())  # if its node is lost, the process is gone anyway
 
 
 class OutputForwarder:
-    """Decodes one output stream incrementally, and passes new text to a callback.
+    """Decodes standard output and standard error incrementally, and passes new text to a callback.
 
     Args:
         callback: Called with the text.
-        token: The reply marker. Output from there on is held back until `forward_remaining_text` is called.
+        output_token, errors_token: The reply marker, for each stream that can have one.
     """
 
-    def __init__(self, callback: Callable[[str], object], token: str = "") -> None:
+    def __init__(
+        self, callback: Callable[[str], object], output_token: str = "", errors_token: str = ""
+    ) -> None:
         self._callback = callback
-        self._token = token.encode()
-        self._position = 0
-        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
+        self._tokens = output_token.encode(), errors_token.encode()
+        self._positions = [0, 0]
+        self._decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in self._positions]
 
-    def forward_new_text(self, stream: bytearray) -> None:
-        """Pass new text to the callback, stopping before the reply marker or any text that may start it."""
-        end = end_of_output(stream, self._token, self._position) if self._token else len(stream)
-        self._forward(stream, end, final=False)
-
-    def forward_remaining_text(self, stream: bytearray) -> None:
-        """Deliver all remaining text."""
-        self._forward(stream, len(stream), final=True)
-
-    def _forward(self, stream: bytearray, end: int, *, final: bool) -> None:
-        text = self._decoder.decode(bytes(stream[self._position : end]), final)
-        self._position = max(end, self._position)
-        if text and inspect.iscoroutine(unawaited := self._callback(text)):
-            unawaited.close()
-            raise LocalError("`on_output` has returned a coroutine: pass an `async def` function itself")
+    def forward(self, output: bytes | bytearray, errors: bytes | bytearray, *, final: bool = False) -> None:
+        """Pass on new text. Unless it is `final`, stop before a reply marker, or text that may start one."""
+        for number, (stream, token) in enumerate(zip((output, errors), self._tokens, strict=True)):
+            start = self._positions[number]
+            end = end_of_output(stream, token, start) if token and not final else len(stream)
+            text = self._decoders[number].decode(bytes(stream[start:end]), final)
+            self._positions[number] = max(start, end)
+            if text and inspect.iscoroutine(unawaited := self._callback(text)):
+                unawaited.close()
+                raise LocalError("`on_output` has returned a coroutine: pass an `async def` function itself")
 
 
 async def streaming(
@@ -285,7 +278,7 @@ async def streaming(
             running.exception()  # the callback's own error is raised
 
 
-def end_of_output(stream: bytearray, token: bytes, start: int) -> int:
+def end_of_output(stream: bytes | bytearray, token: bytes, start: int) -> int:
     """Return where a snippet's reply begins after `start`, or might turn out to begin."""
     if (found := stream.find(token, start)) >= 0:
         return found
@@ -314,7 +307,8 @@ async def _wait_for_all_tasks(tasks: list[asyncio.Future[Any]]) -> None:
         task.result()
 
 
-def _ignore_kill_error(killing: asyncio.Future[Any]) -> None:
-    """Ignore the error of a failed kill. If the node was lost, the process is gone anyway."""
-    if not killing.cancelled():
-        killing.exception()
+def start_task(work: Awaitable[_T]) -> asyncio.Task[_T]:
+    """Start a task whose error is not logged if its result is no longer wanted."""
+    task = asyncio.ensure_future(work)
+    task.add_done_callback(lambda done: done.cancelled() or done.exception())
+    return task

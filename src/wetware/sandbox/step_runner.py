@@ -100,12 +100,11 @@ class StepRunner:
         if on_output is None:
             return await self.run(message, seconds, self.meter.limits.cpu)
         streams, failures = self.streams, list[Exception]()
-        stdout, stderr = OutputForwarder(on_output, self.token), OutputForwarder(on_output, self.token)
+        forwarder = OutputForwarder(on_output, self.token, self.token)
 
         def forward() -> None:
             try:
-                stdout.forward_new_text(streams.output)
-                stderr.forward_new_text(streams.errors)
+                forwarder.forward(streams.output, streams.errors)
             except Exception as error:  # noqa: BLE001 - raising now would leave the reply to the next snippet
                 failures.append(error)
                 streams.on_wait = None
@@ -117,8 +116,7 @@ class StepRunner:
             streams.on_wait = None
         if failures:
             raise failures[0]
-        stdout.forward_remaining_text(bytearray(result.stdout_bytes))
-        stderr.forward_remaining_text(bytearray(result.stderr_bytes))
+        forwarder.forward(result.stdout_bytes, result.stderr_bytes, final=True)
         return result
 
     async def run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:

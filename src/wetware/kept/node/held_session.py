@@ -19,8 +19,8 @@ from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.kv.named_blobs import NOT_REPLICATED
-from wetware.sandbox.core.losses import Kept, Loss, LossKind, Receipt
-from wetware.sandbox.snapshots.saved import NameInUseError
+from wetware.sandbox.core.losses import Loss, LossKind, Receipt
+from wetware.sandbox.snapshots.saved import NameInUseError, kept_in
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
 
@@ -107,13 +107,9 @@ class _HeldSession(wire.HeldSession_Server):
         self._guard = self._keeper.new_guard(self._claim, lambda: self._process, self._on_lost)
         self._keeper.guard(self._guard, self._on_stop)
 
-    @property
-    def _is_stopping(self) -> bool:
-        return self._stopping.is_set()
-
     def released(self) -> None:
         saves, key = self._access.state.last_saves, self._claim.address.id
-        if self._process is None or self._is_stopping or self._claim.new_lease is None:
+        if self._process is None or self._stopping.is_set() or self._claim.new_lease is None:
             self._end_lease()
         else:
             self._process.kill()
@@ -125,21 +121,20 @@ class _HeldSession(wire.HeldSession_Server):
             await self._guard.thawed.wait()  # one outage may have cut off both the client and the store
             await self._retry_postponed()
             async with self._saving:
-                if self._files is not None and not self._is_stopping:
+                if self._files is not None and not self._stopping.is_set():
                     files = await asyncio.wait_for(self._files(), _LAST_SAVE_WAIT_SECONDS)
-                    kept = Kept.FILES_AND_SAVED_VARIABLES if files.has_memory else Kept.FILES
-                    await self._save_and_release(files, Loss(LossKind.CRASH, kept))
+                    await self._save_and_release(files, Loss(LossKind.CRASH, kept_in(files)))
                     self._files = None
         except (WetwareError, TimeoutError) as error:  # the record stays `running`, which reports the loss
             _log.warning("cannot save session %s of %s: %r", *reversed(self._claim.address), error)
             with contextlib.suppress(WetwareError):
-                if not self._is_stopping:
+                if not self._stopping.is_set():
                     await self._keeper.ledger.update_claimed(self._claim, lambda each: each, release=True)
         finally:
             self._end_lease()
 
     async def _retry_postponed(self) -> None:
-        while self._postponed is not None and not self._is_stopping:
+        while self._postponed is not None and not self._stopping.is_set():
             try:
                 async with self._saving:
                     if self._postponed is not None:
@@ -151,7 +146,7 @@ class _HeldSession(wire.HeldSession_Server):
                     await asyncio.wait_for(self._stopping.wait(), _BUCKET_RETRY_SECONDS)
 
     def _end_lease(self) -> None:
-        if not self._is_stopping:  # the last save needs the lease, which ends with the node
+        if not self._stopping.is_set():  # the last save needs the lease, which ends with the node
             self._keeper.unguard(self._guard)
             self._process = self._files = self._postponed = None
             release(self._lease.capability)

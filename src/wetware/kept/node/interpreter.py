@@ -171,7 +171,12 @@ class Launcher:
         secrets = cast("Mapping[str, str]", stored.get("secrets") or {})
         overrides = {name: value for name, value in record.overrides.items() if name not in secrets}
         spawner.env = {**record.env, **spec.pop("env", {}), **overrides}
-        launcher = session_launcher.Launcher(spawner, cast("InterpreterSpec", spec))
+        launcher = session_launcher.Launcher(
+            spawner,
+            cast("InterpreterSpec", spec),
+            account=account,
+            listed=self.accounts.grant_of(account).packages,
+        )
         launcher.find_local = lambda: spawner.process
         launcher.env = spawner.env
         launcher.secret_names = secrets.keys()
@@ -182,10 +187,6 @@ class Launcher:
             "from_template": True,
             "directory": spawner.env.get("PWD", ""),
         }
-        if installable := spec.get("installable"):  # this installer takes turns with other accounts
-            from wetware.sandbox.installer import Installer  # slow to import
-
-            launcher.installer = Installer(installable, account, self.accounts.grant_of(account).packages)
         start = None if origin.start is None else await spawner.find(origin.start)
         if start is not None:
             await check_fits(cast("LoadedSession", start), Limits.of(spec.get("limits")))

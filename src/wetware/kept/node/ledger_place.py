@@ -218,8 +218,7 @@ class LedgerPlace(Place):
 
     async def run_round(self, saves: Callable[[], Awaitable[None]], lock: asyncio.Lock) -> None:
         if self.ledger.sessions.bucket is None:
-            async with lock:
-                await saves()
+            await super().run_round(saves, lock)
         elif not self._is_round_waiting:  # which then also does what this round would
             self._is_round_waiting = True
             await self.wait_for_upload()

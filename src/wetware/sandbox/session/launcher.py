@@ -66,6 +66,9 @@ Launched = tuple[RunningInterpreter, SavedSession | None]
 class Launcher:
     """The options of a session. Raises `LocalError` if one is invalid.
 
+    Args:
+        account, listed: See `Installer`, which then takes turns with other accounts.
+
     Attributes:
         node, spec: See `Interpreter`.
         modes: The flags of the first request, and the `directory` of a new interpreter.
@@ -74,10 +77,11 @@ class Launcher:
         env: The variables of its commands. A saved session has only Python's own `os.environ`.
         secret_names: Those of them that hold secrets.
         find_local: Returns the latest process if that is behind a leash, but runs in this program.
-        installer: Serves its pip.
     """
 
-    def __init__(self, node: Spawner, spec: InterpreterSpec) -> None:
+    def __init__(
+        self, node: Spawner, spec: InterpreterSpec, *, account: str = "", listed: frozenset[str] | None = None
+    ) -> None:
         check_session_arguments(spec, InterpreterSpec, "interpreter")
         checked_step_limits(spec.get("step_limits"))
         self.node = node
@@ -92,11 +96,11 @@ class Launcher:
         self.find_local: Callable[[], Process | None] = lambda: None
         self._given_limits = Limits.of(spec.get("limits"))
         self._call_place = CallPlace(call_in) if (call_in := spec.get("call_in")) else None
-        self.installer: Installer | None = None
+        self._installer: Installer | None = None
         if installable := spec.get("installable"):
             from wetware.sandbox.installer import Installer  # slow to import
 
-            self.installer = Installer(installable)
+            self._installer = Installer(installable, account, listed)
 
     def _spawn_options(self) -> dict[str, object]:
         options = {
@@ -167,7 +171,7 @@ class Launcher:
         )
         steps = StepRunner(meter, str(first["token"]), limits, has_step_limits=step_limits is not None)
         steps.streams.account = served_account(node) or id(node)
-        if (installer := self.installer) is not None:
+        if (installer := self._installer) is not None:
             # The policy may have lowered the limit.
             installer.native = (limits if meter.local is None else meter.local.fiber.limits).module_size != 0
             installer.has_sent_native = False
@@ -202,9 +206,9 @@ class Launcher:
         """Move the inputs from the options of the spawn into the first request."""
         request = await initial_request(new_token(), options, served_account(self.node))
         first = guest.first_request(request, is_new=resumed is None)
-        if self.installer is not None:  # only now, so that it does not become a variable
+        if self._installer is not None:  # only now, so that it does not become a variable
             granted = cast("dict[str, object]", options["capabilities"])
-            granted |= export_capabilities({INSTALLER_NAME: self.installer})[1]
+            granted |= export_capabilities({INSTALLER_NAME: self._installer})[1]
         packages = self.spec.get("packages")  # an iterator must not be consumed here
         first["packages"] = [
             each for each in (packages if isinstance(packages, Collection) else ()) if isinstance(each, str)

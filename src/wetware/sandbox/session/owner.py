@@ -1,7 +1,8 @@
 """The owner of a session: it alone wakes, saves, restarts and moves it, as its `Lifecycle` decides.
 
 `Interpreter`, `Sandbox`, agents' sessions and kept sandboxes all use it. `_recover` has all that follows the
-end of an interpreter.
+end of an interpreter. If the owner itself is lost, its place reports that: see `LocalName.open`,
+`Record.without_holder` and `kept/node/held_session.py`.
 
 Invariants:
 
@@ -27,19 +28,19 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LocalError, SandboxBusyError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Save, Saving, State
-from wetware.sandbox.core.losses import Kept, Loss, LossKind
+from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.old_guests import PACKAGES_SOURCE
 from wetware.sandbox.result import Result
 from wetware.sandbox.session.launcher import Launched, Origin
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
+from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, kept_in
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 
     from wetware.base.snippet_request import Request
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
-    from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession
 
 __all__ = ["SessionOwner"]
 
@@ -123,7 +124,7 @@ class SessionOwner:
         losses = origin.losses
         # A name has no record of losses. Only the files, being newer than the variables, show a crash.
         if self.life.saving is Saving.WHEN_IDLE and start is not None and start.files_are_newer:
-            losses = losses or [Loss(LossKind.CRASH, _kept_in(start))]
+            losses = losses or [Loss(LossKind.CRASH, kept_in(start))]
         try:
             losses = await self.place.attach(running, losses)
         except BaseException:
@@ -291,7 +292,7 @@ class SessionOwner:
         cause = f"its interpreter was {reason}" if isinstance(reason, Killed) else f"it {reason}"
         await self.running.close()
         files = await self._last_files()
-        loss = self.life.loss_of(cause, None if files is None else _kept_in(files))
+        loss = self.life.loss_of(cause, None if files is None else kept_in(files))
         try:
             await self._store_files(files)
         except WetwareError:
@@ -427,7 +428,7 @@ class SessionOwner:
     async def end_with_files(self, cause: str, then: Then = Then.SLEEP) -> None:
         """Save the files, and end the process with a loss. If that fails, raise, and leave it running."""
         files = await self.save_files()
-        await self._continue_with(self.life.loss_of(cause, None if files is None else _kept_in(files)), then)
+        await self._continue_with(self.life.loss_of(cause, None if files is None else kept_in(files)), then)
 
     async def give_up(self, cause: str) -> None:
         """End a process whose save has failed. Its files may fit where its memory did not."""
@@ -564,7 +565,3 @@ class SessionOwner:
             await self._let_go(Then.RESET)
         else:
             await self.abandon()
-
-
-def _kept_in(files: SavedSession) -> Kept:
-    return Kept.FILES_AND_SAVED_VARIABLES if files.has_memory else Kept.FILES

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
+from wetware.sandbox.core.losses import Kept
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
 
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
 
-__all__ = ["CurrentFiles", "NameInUseError", "SavedSession", "SessionLimits", "Sessions", "Start"]
+__all__ = ["CurrentFiles", "NameInUseError", "SavedSession", "SessionLimits", "Sessions", "Start", "kept_in"]
 
 
 class NameInUseError(LocalError):
@@ -73,6 +74,11 @@ class SavedSession:
         """Return the limits for a resumed session. Raises `LocalError` if `given` exceeds a saved limit."""
         saved = self.limits.as_dict()
         return Limits.of(resolve(Limits.of(given).given, saved, saved, _above_saved))
+
+
+def kept_in(files: SavedSession) -> Kept:
+    """Return what is left of a session, given the files that have outlived its process."""
+    return Kept.FILES_AND_SAVED_VARIABLES if files.has_memory else Kept.FILES
 
 
 def _above_saved(name: str, _wanted: float, saved: float) -> LocalError:
