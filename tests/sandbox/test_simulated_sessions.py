@@ -7,7 +7,7 @@ import random
 from types import SimpleNamespace
 
 import pytest
-from fake_interpreter import FakeInterpreter
+from fake_interpreter import FakeFiles, FakeInterpreter
 from virtual_time import run
 
 from wetware.errors import BrokenError, LimitError, WetwareError
@@ -168,3 +168,28 @@ def test_random_history_keeps_all_files_and_reports_each_loss_once(seed, is_name
     if is_named:
         saved = world.place.saved
         assert (saved.files, saved.variables, world.place.is_held) == (world.files, world.variables, False)
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_late_start_up_of_an_ended_process_does_not_cost_its_successor_the_files(fails):
+    async def play():
+        await world.owner.start()
+        await world.upload()
+        await world.owner.running.end(Exited(3))
+        slow = await world.owner.wake(has_turn=False)
+
+        async def keep_files(start):
+            await slow.end(Exited(3))
+            await world.owner.wake(has_turn=False)  # as another request does meanwhile
+            if fails:
+                raise BrokenError("it has ended")
+            return FakeFiles(slow, start)
+
+        slow.keep_files = keep_files
+        await slow.start_up()
+        await world.upload()
+        assert world.owner.running.has_files
+        await world.owner.close()
+
+    world = World(0, is_named=False)
+    run(play())

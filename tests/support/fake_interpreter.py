@@ -46,7 +46,7 @@ class FakeInterpreter:
 
     async def start_up(self):
         if not self.is_ready:
-            await self.listener.on_started()
+            await self.listener.on_started(self)
             self.is_ready = True
 
     async def keep_files(self, start):

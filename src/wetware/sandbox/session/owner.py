@@ -147,32 +147,37 @@ class SessionOwner:
         """Return whether a state is no save, so that no later crash brings its variables back."""
         return self.life.saving is Saving.NEVER and start is not None and start.has_memory
 
-    async def on_started(self) -> None:
+    async def on_started(self, running: RunningInterpreter) -> None:
         """Give the process the session's files, and make them outlive it. See `Listener`."""
         start = self._initial
         if not self.life.needs_files and (start is None or start.has_memory):
             self._initial = None
             return
-        await uninterrupted(self._keep_files())
-        if self.is_running:
+        await uninterrupted(self._keep_files(running))
+        if running.steps.ended is None:
             await self.place.attach_files(self._files)
-        if self.is_running and start is not None and (start.files_are_newer or not start.has_memory):
-            await self.running.wait_for_files()  # or restoring them could make each short step time out
+        if (
+            running.steps.ended is None
+            and start is not None
+            and (start.files_are_newer or not start.has_memory)
+        ):
+            await running.wait_for_files()  # or restoring them could make each short step time out
 
-    async def _keep_files(self) -> None:
+    async def _keep_files(self, running: RunningInterpreter) -> None:
         start = self._initial
+        files = self._files
         try:
-            self._files = self._files or await self.running.keep_files(
-                None if self._is_pause(start) else start
-            )
+            files = files or await running.keep_files(None if self._is_pause(start) else start)
         except WetwareError:  # it has ended, its node is too old, or this client may not save sessions
-            if not self.is_running:  # it has run no code, so the next process can have the same start
+            if running.steps.ended is not None:  # it has run no code, so the next one can have the same start
                 return
             if start is not None and not start.has_memory:
                 self._initial = None  # every later process would refuse these files too
-                await self.running.steps.end(Killed())  # or its empty files could be saved in their place
+                await running.steps.end(Killed())  # or its empty files could be saved in their place
                 raise
-        self._initial = None
+        if running is self._running:  # otherwise its successor still needs `_initial`
+            self._files = files
+            self._initial = None
 
     def on_losses(self, losses: list[Loss]) -> None:
         """See `Listener`."""
@@ -246,7 +251,7 @@ class SessionOwner:
                 isinstance(packages, list) and all(p in granted for p in packages)
             ):
                 return "it was resumed without its `packages`"
-            await self._keep_files()
+            await self._keep_files(running)
             if self._files is None:
                 return "its files cannot be kept"
             await running.steps.end_for_restart()

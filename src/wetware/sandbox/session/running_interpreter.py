@@ -54,7 +54,7 @@ _ENDED_JOBS: Final = (
 class Listener(Protocol):
     """What a running interpreter tells the object that holds it."""
 
-    async def on_started(self) -> None:
+    async def on_started(self, running: RunningInterpreter) -> None:
         """Prepare the process for its first request. After a cancellation, this is called again."""
 
     def on_losses(self, losses: list[Loss]) -> None:
@@ -128,7 +128,7 @@ class RunningInterpreter:
                         self.guest.start_action, seconds, self.guest.old_start_source
                     )
                     if self.listener is not None:
-                        await self.listener.on_started()
+                        await self.listener.on_started(self)
                     self.is_ready = True
                 finally:
                     self.watch_cpu()
