@@ -163,6 +163,6 @@ async def test_named_session_refuses_the_process_of_another_account(tmp_path):
         ada, bob = [(await cluster.login(name)).node for name in ("ada", "bob")]
         async with ada.interpreter(keep="s") as own, bob.interpreter() as other:
             mine, foreign = [await ada.find(steps_of(each).process.pid) for each in (own, other)]
-            await own._held.confirm(process=mine.capability, timeout=-1)
+            await own._owner.place._held.confirm(process=mine.capability, timeout=-1)
             with pytest.raises(WetwareError, match="a process of this account"):
-                await own._held.confirm(process=foreign.capability, timeout=-1)
+                await own._owner.place._held.confirm(process=foreign.capability, timeout=-1)

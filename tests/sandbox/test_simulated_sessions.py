@@ -193,3 +193,19 @@ def test_late_start_up_of_an_ended_process_does_not_cost_its_successor_the_files
 
     world = World(0, is_named=False)
     run(play())
+
+
+def test_deleting_a_name_waits_for_the_running_snippet():
+    async def code(_process):
+        world.background(world.owner.delete())
+        await asyncio.sleep(10)
+
+    async def play():
+        await world.owner.start()
+        async with world.owner.requests:
+            assert (await world.owner.run({"source": code}, None)).reason == Exited(0)
+        await asyncio.gather(*world.tasks)
+        assert world.owner.ended
+
+    world = World(0, is_named=True)
+    run(play())

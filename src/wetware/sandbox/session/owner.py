@@ -371,8 +371,9 @@ class SessionOwner:
     async def delete(self) -> None:
         """End the session, and delete its saved state."""
         try:
-            async with self.lock:
-                await self.place.delete()
+            if self.life.saving is not Saving.NEVER:
+                async with self.requests, self.lock:  # as in `close`, a running snippet ends first
+                    await self.place.delete()
         finally:
             await self.abandon()
 
