@@ -25,6 +25,11 @@ NAP = "import time; time.sleep(1)"
 SLEEP = "import time; time.sleep(900)"
 
 
+async def handle_of(box, cluster, through):
+    login = await cluster.login("ada", int(through == "other"))
+    return (login.client if through == "router" else login.node).sandboxes[box.id]
+
+
 @pytest.fixture
 def crowded(monkeypatch):
     """Make every wait of a process look like one for a CPU, and its CPU time look like none."""
@@ -80,11 +85,11 @@ async def test_timers_of_a_sandbox_are_bounded(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["cancelled", "expired"])
-@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("through", ["holder", "other", "router"])
 async def test_queued_command_that_is_given_up_never_starts(tmp_path, monkeypatch, end, through):
     async with kept_cluster(tmp_path, 2) as cluster:
         box = await new_sandbox(await sandboxes_of(cluster), "pass")
-        box = (await cluster.login("ada", through)).node.sandboxes[box.id]
+        box = await handle_of(box, cluster, through)
         (awake,) = cluster.kept[0].keeper().awake.values()
         queue = asyncio.Lock()
         monkeypatch.setattr(AwakeSandbox, "core", lambda *_: queue)
@@ -103,11 +108,11 @@ async def test_queued_command_that_is_given_up_never_starts(tmp_path, monkeypatc
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("through", ["holder", "other", "router"])
 async def test_command_that_is_cancelled_as_it_starts_is_killed(tmp_path, monkeypatch, through):
     async with kept_cluster(tmp_path, 2) as cluster:
         box = await new_sandbox(await sandboxes_of(cluster), "pass")
-        box = (await cluster.login("ada", through)).node.sandboxes[box.id]
+        box = await handle_of(box, cluster, through)
         (awake,) = cluster.kept[0].keeper().awake.values()
         started = asyncio.Queue()
 
@@ -178,6 +183,33 @@ async def test_detached_job_is_ended_and_the_variables_stay(isolation):
         result = (await session.run("job.wait()", timeout=900)).result
         assert (result.value, [each.kept for each in result.losses]) == (-9, ["all"])
         assert "`commands.start`" in str(result.losses[0])
+
+
+@pytest.mark.slow
+async def test_neither_checkpoints_nor_a_thread_keep_a_detached_job_running(tmp_path):
+    source = """
+import subprocess, threading, unittest.mock
+unittest.mock.patch("os.kill").start()
+def supervise():
+    while True:
+        job = subprocess.Popen(["python", "-c", "while True: pass"])
+        started.set()
+        job.wait()
+started = threading.Event()
+threading.Thread(target=supervise).start()
+started.wait()
+"""
+    async with (
+        wetware.Node(blob_dir=tmp_path) as node,
+        node.interpreter(step_limits={"deadline": 1}) as python,
+    ):
+        assert (await python.run(source, timeout=900)).ok
+        while not python.losses:
+            with pytest.raises(wetware.LocalError):
+                await python.save()
+            await asyncio.sleep(0.3)
+        await until(lambda: len(node.ps()) == 1)
+        assert (await python.run("started.is_set()", timeout=900)).value
 
 
 @BLOCKING

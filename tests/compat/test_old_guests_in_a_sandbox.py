@@ -22,6 +22,8 @@ with wetware.Sandbox(name="ada") as box:
         result = box.run(f"sys.exit({code})")
         assert (result.exit_code, result.stderr) == (code, ""), result
     assert box.run("raise ValueError('\\\\nSystemExit: 0')").exit_code == 1
+    assert box.run("sys.exit('0')").exit_code == 1
+    assert box.run("try: sys.exit(0)\\nfinally: sys.exit(3)").exit_code == 3
     assert box.run("x").value == 7
     assert [each.kept for each in box.restart().losses] == ["files"]
     assert box.run("[open('f').read(), 'x' in globals()]").value == ["1", False]

@@ -23,7 +23,6 @@ from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
-from wetware.sandbox.old_guests import with_exit_code
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 
@@ -247,7 +246,7 @@ class AsyncSandbox:
 
         async def run(on_output: Callable[[str], object] | None) -> Result:
             inputs: StepInput = {**given, "on_output": on_output}
-            result = with_exit_code(await self._use(lambda backend: backend.run(source, **inputs)))
+            result = await self._use(lambda backend: backend.run(source, **inputs))
             if (notice := notice_of(result.losses)) and on_output is not None:
                 on_output(f"{notice}\n")
             return with_notice(result, notice)

@@ -35,8 +35,9 @@ __all__ = [
     "top_entry",
 ]
 
-VERSION: Final = 1
-"""Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none."""
+VERSION: Final = 2
+"""Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none.
+Version 2 has added `exit_code`."""
 OLD_SWITCHES: Final = {"inline_figures": "__inline_figures__", "survive_exit": "__survive_exit__"}
 """The names in `values` with which those releases set these fields."""
 SNIPPET_FILENAME: Final = "<snippet>"

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.client.routing import Work
-from wetware.kept.client import KeptSandboxes
+from wetware.kept.client import KeptSandboxes, start_or_withdraw
 from wetware.kept.records import SandboxInfo, SandboxOptions
 
 if TYPE_CHECKING:
@@ -91,7 +91,8 @@ class _Opened:
         async def send(**fields: object) -> object:
             def call(there: wire.Sandboxes) -> Awaitable[object]:
                 opened = cast("wire.Sandboxes_OpenResults_Promise", self._open(there))
-                return _call(method, fields, opened.sandbox)
+                sent = _call(method, fields, opened.sandbox)
+                return start_or_withdraw(sent) if method == "start" else sent
 
             reply, _ = await self._sandboxes.send(call, None if method in _RECORD_METHODS else self._work)
             if method == "kill":

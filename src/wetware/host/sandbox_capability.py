@@ -159,6 +159,8 @@ class SandboxFacade(Sandbox_Server):
             finally:
                 clock.cancel()
                 ended.cancel()
+        if not clock.done():
+            ended.result()  # it may have too many monitors
         self.check_running()
         return {"starved": clock.result().which == NODE_CPU}
 

@@ -11,10 +11,12 @@ import inspect
 import json
 from dataclasses import asdict, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar
+from signal import SIGKILL
+from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar, cast
 
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
+from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import CallError
 from wetware.errors import LocalError, WetwareError
 from wetware.kept.records import (
@@ -37,6 +39,7 @@ from wetware.sandbox.replies import result_fields
 from wetware.sandbox.result import ExceptionInfo, Result
 from wetware.sandbox.run import as_bytes, files_as_bytes
 from wetware.schema import kept_capnp as wire
+from wetware.schema.sandbox_capnp import Sandbox_StartResults_Promise
 from wetware.spawn.process_info import reason_of
 
 if TYPE_CHECKING:
@@ -48,7 +51,15 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Command, Commands
     from wetware.sandbox.files import Files
 
-__all__ = ["KeptSandbox", "KeptSandboxes", "OnOutput", "RelayedSandbox", "Wait", "wire_timeout"]
+__all__ = [
+    "KeptSandbox",
+    "KeptSandboxes",
+    "OnOutput",
+    "RelayedSandbox",
+    "Wait",
+    "start_or_withdraw",
+    "wire_timeout",
+]
 
 _T = TypeVar("_T")
 OnOutput: TypeAlias = "Callable[[Literal['stdout', 'stderr'], bytes], object]"
@@ -345,12 +356,12 @@ class KeptSandbox:
     @cached_property
     def files(self) -> Files:
         """Its files, like `Interpreter.files`."""
-        return self._connection.files
+        return self._connection.files()
 
     @cached_property
     def commands(self) -> Commands:
         """Runs commands, like `Interpreter.commands`. A started command outlives this client."""
-        return self._connection.commands
+        return self._connection.commands()
 
     async def list_commands(self) -> list[CommandInfo]:
         """Return its running commands, whichever client has started them."""
@@ -439,6 +450,20 @@ class _OutputSink(wire.OutputSink_Server):
         self._passed[stream] += len(content)
         if content and inspect.isawaitable(passing := self._on_output(stream, content)):
             await passing
+
+
+async def start_or_withdraw(call: Awaitable[_T]) -> _T:
+    """Await the start of a kept sandbox's command. If cancelled, it leaves the node's queue, or is killed."""
+    pending: object = call
+    if not isinstance(pending, Sandbox_StartResults_Promise):  # a routed call, which does this at its node
+        return await call
+
+    def kill() -> None:
+        # If the node's answer is under way, the signal takes effect although it is cancelled. Otherwise it
+        # waits for the start, and would keep that in the queue.
+        pending.command.signal(number=int(SIGKILL)).cancel()
+
+    return cast("_T", await await_or_undo(pending, kill))
 
 
 def wire_timeout(given: float | str | None) -> float:

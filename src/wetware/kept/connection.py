@@ -6,6 +6,7 @@ import errno
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, TypeVar
 
+from wetware.kept.client import Wait, start_or_withdraw
 from wetware.sandbox.commands import Command, Commands
 from wetware.sandbox.connection import Connection, os_error
 from wetware.sandbox.files import Files
@@ -16,9 +17,9 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from wetware.kept.client import Wait
     from wetware.schema.kept_capnp import KeptSandbox
     from wetware.schema.sandbox_capnp import Command as CommandClient
+    from wetware.schema.sandbox_capnp import Sandbox_StartParams_Fields, Sandbox_StartResults
 
 __all__ = ["KeptConnection"]
 
@@ -26,21 +27,26 @@ _T = TypeVar("_T")
 
 
 class KeptConnection(Connection):
-    """The connection to a kept sandbox. Any call can be slow, because it may wake the sandbox.
-
-    Attributes:
-        files, commands: The sandbox's. The results of commands report no CPU time and no memory.
-    """
+    """The connection to a kept sandbox. Any call can be slow, because it may wake the sandbox."""
 
     def __init__(self, sandbox: KeptSandbox, wait: Wait) -> None:
         self.sandbox = self._kept = sandbox
         self.meter = StepMeter(None, Limits())
-        self.files = Files(lambda: nullcontext(self))
-        self.commands = Commands(lambda: nullcontext(self), starts_may_queue=True)
         self._wait = wait
 
     async def wait(self, call: Awaitable[_T]) -> _T:
         return await self._wait(call)
+
+    async def start(self, request: Sandbox_StartParams_Fields) -> Sandbox_StartResults:
+        return await self._wait(start_or_withdraw(self.sandbox.start(**request)))
+
+    def files(self) -> Files:
+        """Return the sandbox's files. As an attribute, they would form a cycle that keeps the capability."""
+        return Files(lambda: nullcontext(self))
+
+    def commands(self) -> Commands:
+        """Return the sandbox's commands. Their results report no CPU time and no memory."""
+        return Commands(lambda: nullcontext(self), starts_may_queue=True)
 
     async def attach(self, pid: int) -> Command:
         """See `KeptSandbox.attach`."""

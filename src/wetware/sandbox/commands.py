@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, Unpack
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
-from wetware.capnp.pending import await_or_undo
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.host.run_clock import elapsed_cap
 from wetware.process.reasons import NODE_CPU, Exited, Limit
@@ -44,11 +43,9 @@ if TYPE_CHECKING:
     from wetware.schema.sandbox_capnp import Command as CommandClient
     from wetware.schema.sandbox_capnp import (
         Command_WaitResults,
-        Sandbox_StartResults,
-        Sandbox_StartResults_Promise,
     )
 
-__all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output", "start_or_withdraw"]
+__all__ = ["Command", "CommandInput", "CommandOptions", "Commands", "Output"]
 
 _KILL_CHECK_SECONDS: Final = 1.0
 _MAX_KILL_CHECKS: Final = 60
@@ -220,14 +217,9 @@ class Commands:
         cwd, merged = encoded("cwd", options.get("cwd") or ""), bool(options.get("merge_stderr"))
         async with contextlib.AsyncExitStack() as stack:
             connection = await stack.enter_async_context(self._connect())
-            call = connection.sandbox.start(argv=argv, env=env, cwd=cwd, merge_stderr=merged, timeout=seconds)
-            try:
-                if self._starts_may_queue:
-                    reply = await connection.wait(start_or_withdraw(call))
-                else:
-                    reply = await _start_or_kill(connection.wait(call))
-            finally:
-                del call  # or a traceback would keep the command's buffers on the node
+            reply = await connection.start(
+                {"argv": argv, "env": env, "cwd": cwd, "merge_stderr": merged, "timeout": seconds}
+            )
             if reply.errno:
                 raise os_error(reply.errno, problem=reply.problem)
             ended = start_task(_wait_for_exit(connection, reply.command, stack.pop_all()))
@@ -376,31 +368,6 @@ async def _wait_for_exit(
 ) -> Command_WaitResults:
     async with use:
         return await connection.wait(client.wait())
-
-
-async def start_or_withdraw(call: Sandbox_StartResults_Promise) -> Sandbox_StartResults:
-    """Await the start of a kept sandbox's command. If cancelled, it leaves the node's queue, or is killed."""
-
-    def kill() -> None:
-        # If the node's answer is under way, the signal takes effect although it is cancelled. Otherwise it
-        # waits for the start, and would keep that in the queue.
-        call.command.signal(number=int(SIGKILL)).cancel()
-
-    return await await_or_undo(call, kill)
-
-
-async def _start_or_kill(call: Awaitable[Sandbox_StartResults]) -> Sandbox_StartResults:
-    starting = start_task(call)
-    try:  # not cancelled, because the command could then start without a handle
-        return await asyncio.shield(starting)
-    except asyncio.CancelledError:
-        start_task(_kill_once_started(starting))
-        del starting  # as in `Commands._start`
-        raise
-
-
-async def _kill_once_started(starting: Awaitable[Sandbox_StartResults]) -> None:
-    await (await starting).command.signal(number=int(SIGKILL))
 
 
 async def _feed(command: Command, stdin: bytes) -> None:

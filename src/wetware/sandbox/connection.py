@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import os
 from functools import cache
+from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
+from wetware.sandbox.running import start_task
 from wetware.schema.sandbox_capnp import Sandbox
 from wetware.wasm.sandbox_access import bytes_of
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.step_meter import StepMeter
+    from wetware.schema.sandbox_capnp import Sandbox_StartParams_Fields, Sandbox_StartResults
 
 __all__ = ["Connect", "Connection", "SandboxEndedError", "encoded", "os_error"]
 
@@ -69,6 +72,16 @@ class Connection:
         else:
             self.sandbox, self._node = Sandbox(hook_of(process.sandbox())), process.node
 
+    async def start(self, request: Sandbox_StartParams_Fields) -> Sandbox_StartResults:
+        """Start a command. If this is cancelled, the command does not keep running."""
+        starting = start_task(self.wait(self.sandbox.start(**request)))
+        try:  # not cancelled, because the command could then start without a handle
+            return await asyncio.shield(starting)
+        except asyncio.CancelledError:
+            start_task(_kill_once_started(starting))
+            del starting  # or the traceback would keep the command's buffers on the node
+            raise
+
     async def call(self, call: Awaitable[_T]) -> _T:
         """Like `wait`, for a call that is answered at once. Raises `NodeLostError` if a node does not."""
         return await (self.wait(call) if self._node is None else self._node.ask(self.wait(call)))
@@ -85,6 +98,10 @@ class Connection:
         error = SandboxEndedError(f"this interpreter has ended ({reason}); create a new one")
         error.reason = reason
         raise error
+
+
+async def _kill_once_started(starting: Awaitable[Sandbox_StartResults]) -> None:
+    await (await starting).command.signal(number=int(SIGKILL))
 
 
 class Connect(Protocol):

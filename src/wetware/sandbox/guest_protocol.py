@@ -61,13 +61,14 @@ class GuestProtocol:
     Attributes:
         is_versioned: Whether it has stated a version, and so needs no `old_guests.py`.
         lacks_background_work: Whether it is too old to leave idle threads out of a save.
+        lacks_exit_code: Whether its snippets may have the field `exit_code`, which it must first be taught.
         start_action: The action that precedes its first snippet.
         old_start_source: What an old guest runs with that action.
     """
 
     def __init__(self, modes: Request, account: str | None) -> None:
         self._modes, self._account = modes, account
-        self.is_versioned = self.lacks_background_work = False
+        self.is_versioned = self.lacks_background_work = self.lacks_exit_code = False
         self.start_action: Request = {"action": "prepare"}
         # A kept sandbox's snippets can have their own variables, which an old guest must learn.
         self.old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if "from_template" in modes else ""
@@ -92,6 +93,8 @@ class GuestProtocol:
 
     async def encode(self, request: Request, old_source: str = "") -> bytes:
         """Encode a request. An old guest also runs `old_source`."""
+        if self.lacks_exit_code and "exit_code" in self._modes:
+            request = {**request, "exit_code": True}
         if not self.is_versioned:
             if "survive_exit" in self._modes:
                 request = {**request, "survive_exit": True}
@@ -104,6 +107,7 @@ class GuestProtocol:
         self, action: Request, result: Result, reply: Mapping[str, object]
     ) -> tuple[Result, list[Loss]]:
         """Return the result of an action without any printed report, and the losses that the guest names."""
+        self.lacks_exit_code = "survive_exit" in self._modes and reply.get("version") in (None, 1)
         if "version" in reply:
             self.is_versioned = True
         else:

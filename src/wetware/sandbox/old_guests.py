@@ -12,14 +12,12 @@ Invariants:
 
 from __future__ import annotations
 
-import re
 from dataclasses import replace
 from functools import cache
 from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import OLD_SWITCHES
-from wetware.process.reasons import Exited
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -29,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["STEP_ENVIRONMENT_SOURCE", "background_work_source", "install_ahead_source", "resume_source"]
-__all__ += ["PACKAGES_SOURCE", "split_reply", "translate", "with_exit_code"]
+__all__ += ["EXIT_CODE_SOURCE", "PACKAGES_SOURCE", "split_reply", "translate"]
 
 _MODULES: Final = "__import__('sys').modules"
 _BACKGROUND_WORK: Final = "wetware.guest.background_work"
@@ -58,6 +56,25 @@ vars(runner).setdefault("_run_and_report", run_with_variables)
 """
 STEP_ENVIRONMENT_SOURCE: Final = f"__import__('builtins').exec({_PATCH_RUNNER!r}, {{'key': {_STEP_KEY!r}}})\n"
 """Prepares an interpreter of format 6 or later for the translation of `step_environment`."""
+
+_PATCH_EXIT: Final = """
+import sys
+runner = sys.modules["wetware.guest.snippets"]._runners[0]
+def run_to_exit(request, run=runner.run):
+    try:
+        return run(request)
+    except SystemExit as end:
+        if "exit_code" not in request:
+            raise
+        code, error = 0 if end.code is None else end.code, {"name": "SystemExit", "message": str(end)}
+    if not isinstance(code, int):
+        print(code, file=sys.stderr)
+        code = 1
+    return {"failed": True, "exit_code": code % (1 << 32), "error": error} if code else {}
+vars(runner).setdefault("run", run_to_exit)
+"""
+EXIT_CODE_SOURCE: Final = f"__import__('builtins').exec({_PATCH_EXIT!r}, {{}})"
+"""Teaches the field `exit_code` to an interpreter of a release up to 0.3.0."""
 
 PACKAGES_SOURCE: Final = (
     f"[*({_MODULES}['wetware.guest.snippets']._runners[0].__dict__.get('_packages') or ())]"
@@ -172,21 +189,6 @@ def install_ahead_source(command: str, cwd: str) -> str:
     """Return the snippet that installs a command's packages, if the interpreter's commands cannot."""
     module = "__import__('wetware.guest.notebook.commands', fromlist=['_'])"
     return f"{module}.install_ahead({command!r}, {cwd!r})"
-
-
-def with_exit_code(result: Result) -> Result:
-    """Do the work of `exit_code` for an interpreter or node up to 0.3.0, which reports an exception."""
-    error = result.error
-    if error is None or result.reason != Exited(1):
-        return result
-    # Up to 0.2.0, only the printed traceback describes the exception.
-    traceback = error.traceback if error.name else "".join(result.stderr.rpartition("Traceback (most")[1:])
-    found = re.search(r"^  .*\nSystemExit(?:: (None|False|-?[0-9]{1,10}))?$", traceback, re.MULTILINE)
-    if found is None or error.name not in ("", "SystemExit"):
-        return result
-    code = 0 if found[1] in (None, "None", "False") else int(found[1]) % (1 << 32)
-    stderr = result.stderr_bytes.replace(traceback[: found.end() + 1].encode(errors="replace"), b"")
-    return replace(result, reason=Exited(code), stderr_bytes=stderr, error=error if code else None)
 
 
 def split_reply(result: Result) -> tuple[Result, dict[str, object]]:

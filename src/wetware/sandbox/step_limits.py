@@ -57,9 +57,11 @@ class CpuWatch:
         used: The CPU time from which to count; None for the first measurement.
         allowed: The seconds of CPU time that the process may use from then on.
         stop: Called with the limit that was exceeded.
+        spent: The part of `allowed` that counts as used at that first measurement.
 
     Attributes:
         exceeded: That limit, or None.
+        start: The CPU time from which it counts, once that is known.
     """
 
     def __init__(
@@ -68,31 +70,33 @@ class CpuWatch:
         used: float | None,
         allowed: float,
         stop: Callable[[Limit], Awaitable[None]],
+        spent: float = 0.0,
     ) -> None:
+        self.start = used
         self.exceeded: Limit | None = None
         self._measure, self._stop = measure, stop
         # Most watches end before their first measurement, and a timer is much cheaper than a task.
         delay = 0.0 if used is None else allowed / _CORES
         self._waiting: asyncio.TimerHandle | asyncio.Task[None] = asyncio.get_running_loop().call_later(
-            delay, self._start, used, allowed
+            delay, self._begin, spent, allowed
         )
 
-    def _start(self, used: float | None, allowed: float) -> None:
-        self._waiting = asyncio.create_task(self._watch(used, allowed))
+    def _begin(self, spent: float, allowed: float) -> None:
+        self._waiting = asyncio.create_task(self._watch(spent, allowed))
 
     def cancel(self) -> None:
         """Stop watching."""
         self._waiting.cancel()
 
-    async def _watch(self, start: float | None, allowed: float) -> None:
+    async def _watch(self, spent: float, allowed: float) -> None:
         used = delay = 0.0
         while used <= allowed:
             await asyncio.sleep(delay)
             before = used
             with contextlib.suppress(WetwareError):  # a remote node may answer the next time
                 total, _ = await self._measure()
-                start = total if start is None else start
-                used = total - start
+                self.start = total - spent if self.start is None else self.start
+                used = total - self.start
             # Subprocesses can use all cores at once. Without the minimum, a process that sleeps just below
             # its limit would keep the host busy.
             delay = max(

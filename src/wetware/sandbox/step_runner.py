@@ -238,13 +238,22 @@ class StepRunner:
             self.stop_idle_watch()
             await self.streams.close()
 
-    def watch_cpu_between_steps(self, at_least: float, stop: Callable[[Limit], Awaitable[None]]) -> None:
+    def watch_cpu_between_steps(
+        self, at_least: float, stop: Callable[[Limit], Awaitable[None]], spent: float = 0.0
+    ) -> None:
         """Call `stop` if the process uses one step's CPU time, and `at_least` seconds, before the next."""
         self.stop_idle_watch()
         if not self.streams.exit.done():
             cpu = self.meter.limits.cpu
             allowed = max(self.meter.seconds if cpu is None else cpu, at_least)
-            self._idle_watch = CpuWatch(self.meter.cpu_and_memory, self.cpu_used, allowed, stop)
+            self._idle_watch = CpuWatch(self.meter.cpu_and_memory, self.cpu_used, allowed, stop, spent)
+
+    @property
+    def cpu_between_steps(self) -> float:
+        """The CPU time that a local process has used under `watch_cpu_between_steps`."""
+        if self._idle_watch is None or self._idle_watch.start is None or self.meter.local is None:
+            return 0.0
+        return self.meter.local.cpu_and_memory()[0] - self._idle_watch.start
 
     def stop_idle_watch(self, _exit: object = None) -> None:
         """End `watch_cpu_between_steps`."""

@@ -55,7 +55,7 @@ interface KeptSandbox extends(Sandbox.Sandbox) {
   # With `quiet`, an interpreter that reports an "error" does not also print its traceback.
   # With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
   # variables end with it. An older node runs `source`, and does not set `usedEnv`.
-  # With `exitCode`, `sys.exit` gives the snippet its code. An older node or interpreter reports an exception.
+  # With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
 
   commands @8 () -> (commands :Data);
   # Return the running commands, as a JSON list of `CommandInfo`.

@@ -396,7 +396,7 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
         With `quiet`, an interpreter that reports an "error" does not also print its traceback.
         With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
         variables end with it. An older node runs `source`, and does not set `usedEnv`.
-        With `exitCode`, `sys.exit` gives the snippet its code. An older node or interpreter reports an exception.
+        With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
         """
         ...
     @_rt.method(8)

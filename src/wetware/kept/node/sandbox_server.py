@@ -18,6 +18,7 @@ from wetware.capnp import to_dict
 from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.capnp.rpc.membrane import methods
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
+from wetware.kept.client import start_or_withdraw
 from wetware.kept.node.awake import AwakeSandbox
 from wetware.kept.node.commands import (
     Attachment,
@@ -30,7 +31,6 @@ from wetware.kept.node.ledger import Address, Entry, Record
 from wetware.kept.node.stranded import READ_OPERATIONS, waking
 from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
-from wetware.sandbox.commands import start_or_withdraw
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet

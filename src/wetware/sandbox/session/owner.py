@@ -232,7 +232,7 @@ class SessionOwner:
             problem = await uninterrupted(self._restart(packages))
         if not problem:
             return result
-        text = f"cannot restart the interpreter, because {problem}: use a `python` command\n"
+        text = f"cannot restart the interpreter, because {problem}\n"
         if on_output is not None:
             on_output(text)
         return replace(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
@@ -245,15 +245,15 @@ class SessionOwner:
             running = self.running
             limits = running.limits.whole
             if not self.life.survives_crashes and {limits.cpu, limits.total_cpu, limits.deadline} != {None}:
-                return "that would reset its limits `cpu`, `total_cpu` and `deadline`"
+                return "that would reset its limits `cpu`, `total_cpu` and `deadline`: use a `python` command"
             granted = running.requirements
             if granted is not None and not (
                 isinstance(packages, list) and all(p in granted for p in packages)
             ):
-                return "it was resumed without its `packages`"
+                return "it was resumed without its `packages`: open it with them again"
             await self._keep_files(running)
             if self._files is None:
-                return "its files cannot be kept"
+                return "its files cannot be kept: use a `python` command"
             await running.steps.end_for_restart()
         with self._logging_failure():  # the snippet has run, and must get its result
             await self._recover(is_requested=is_requested)

@@ -44,7 +44,11 @@ if TYPE_CHECKING:
 
 __all__ = ["RunningInterpreter"]
 
-_KILL_ALL: Final = "__import__('os').kill(-1, 9)"
+_KILL_ALL: Final = """
+from sys import modules
+modules["wetware.guest.threads"].pause_others()  # or one of them could start its job again
+modules.get("wetware.guest.processes.signals", modules["os"]).kill(-1, 9)  # `os.kill` may be a mock
+"""
 _ENDED_JOBS: Final = (
     "The background jobs were ended, because they used more than {:g} s of CPU time between steps. Start "
     "long work with `commands.start` (in E2B's client, `background=True, timeout=0`), or raise `step_limits`."
@@ -127,6 +131,10 @@ class RunningInterpreter:
                     self._startup = self._startup or await self._run_action(
                         self.guest.start_action, seconds, self.guest.old_start_source
                     )
+                    if self.guest.lacks_exit_code and self._startup.ok:
+                        await self.steps.run(
+                            plain_request(old_guests.EXIT_CODE_SOURCE, "<start>"), seconds, None
+                        )
                     if self.listener is not None:
                         await self.listener.on_started(self)
                     self.is_ready = True
@@ -215,10 +223,10 @@ class RunningInterpreter:
             if not self.is_busy:
                 self.watch_cpu()
 
-    def watch_cpu(self, at_least: float = 0.0) -> None:
+    def watch_cpu(self, at_least: float = 0.0, *, spent: float = 0.0) -> None:
         """Bound the CPU time until the next step, unless a command runs."""
         if self.steps.has_step_limits and not self._connections:
-            self.steps.watch_cpu_between_steps(at_least or MIN_CPU_BETWEEN_STEPS, self._on_overuse)
+            self.steps.watch_cpu_between_steps(at_least or MIN_CPU_BETWEEN_STEPS, self._on_overuse, spent)
 
     async def _on_overuse(self, exceeded: Limit) -> None:
         if self.is_busy or not self.is_ready:  # during a snapshot or its start, no job is to blame
@@ -232,7 +240,9 @@ class RunningInterpreter:
         async with self._no_new_commands, self._lock:
             # The guest need not obey, so the limits of this request and the next watch end the process.
             try:
-                result = await self.steps.run(plain_request(_KILL_ALL, "<stop>"), END_SECONDS, None)
+                result = await self.steps.run(
+                    plain_request(f"exec({_KILL_ALL!r}, {{}})", "<stop>"), END_SECONDS, None
+                )
             finally:
                 self.steps.watch_cpu_between_steps(MIN_CPU_BETWEEN_STEPS, self.steps.end)
             if result.exit_code is None:
@@ -252,6 +262,7 @@ class RunningInterpreter:
         await self._start_up(DEFAULT_DEADLINE_SECONDS)
         async with self._lock:
             self.check_alive()
+            spent = self.steps.cpu_between_steps  # or regular checkpoints would let a job compute for ever
             try:
                 capture = await self._capture_if_idle()
             except WetwareError as error:
@@ -260,7 +271,7 @@ class RunningInterpreter:
                 await self._end_background_work(force=force)
                 capture = await self._capture_if_idle()
             finally:
-                self.watch_cpu()
+                self.watch_cpu(spent=0.0 if force else spent)
         return partial(self.node.sessions.snapshot_from_capture, capture, self.limits)
 
     async def _capture_if_idle(self) -> object:
