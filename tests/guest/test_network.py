@@ -96,7 +96,7 @@ async def test_host_performs_tls_for_the_https_requests_of_a_guest(node, web, tm
 
 
 @python_guest
-async def test_wrapping_a_socket_in_tls_is_supported_only_for_https_requests(node, web, echo, tmp_path):
+async def test_wrapped_socket_reaches_an_https_server_but_not_a_server_without_tls(node, web, echo, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
     async with WebServer(web.answers, tls=serves) as secure:
         http = Http(f"secure.test={secure.at}", tls=trusts)
@@ -104,7 +104,7 @@ async def test_wrapping_a_socket_in_tls_is_supported_only_for_https_requests(nod
     assert lines == [
         "hello TLSv1.2",
         "hello",
-        "a guest has no TLS of its own: the host provides it only for https:",
+        "SSLError",
     ]
 
 

@@ -13,6 +13,7 @@ from wetware.schema.http_capnp import Requester, Requester_Server
 from wetware.services.http.capability import Http
 from wetware.services.http.proxy import serve
 from wetware.services.outbound.dialer import Dialer
+from wetware.services.tcp.tls_requests import TlsRequests
 
 GET = b"GET / HTTP/1.1\r\nHost: site.test\r\n"
 ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -37,7 +38,7 @@ class Socket:
 async def ask(http, request):
     """Send a request, and return the status, reason and headers that the guest receives."""
     guest = Socket(request)
-    await serve(guest, Requester(hook_of(http)), "site.test", 80, lambda: None)
+    await serve(guest, Requester(hook_of(http)), "site.test", 80, lambda: None, tls_requests=TlsRequests())
     reader = h11.Connection(h11.CLIENT)
     reader.send(h11.Request(method="GET", target="/", headers=[("host", "site.test")]))
     reader.receive_data(guest.got)

@@ -62,7 +62,7 @@ async def tls():
     try:
         await asyncio.open_connection("echo.test", 7, ssl=context)
     except ssl.SSLError as error:
-        print(error)
+        print(type(error).__name__)
 
 
 async def streams():

@@ -34,7 +34,7 @@ _NATIVE_FILE_PATTERN = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
 _SOCKET_MODULE_PATTERN = re.compile(
     r"(^|/)(socket|ssl|socketserver|asyncio/(base_events|selector_events|sslproto)|http/client)\.py$"
 )
-_STUB_MODULE_PATTERN = re.compile(r"(^|/)runner/stubs/\w+\.py$")
+_STUB_MODULE_PATTERN = re.compile(r"(^|/)runner/(stubs/\w+|tls_link)\.py$")
 _FORK_CALLS = re.compile(r"module 'os' has no attribute '(fork|forkpty|spawn\w*)'")
 _SIGNAL_MASK_CALLS = re.compile(
     r"module 'signal' has no attribute '(pthread_sigmask|sigpending|sig\w*wait\w*)'"

@@ -4,8 +4,8 @@ Invariants:
 
 1. A request goes to the host and port that the socket was opened for, regardless of its `Host` header. A
    request in absolute form goes to its URL, so `https:` works without TLS in the guest.
-2. A TLS upgrade request is accepted, but the socket stays in plain text and later requests are forwarded over
-   HTTPS. This is how the guest's `ssl` module wraps a socket.
+2. After a request for TLS (`base/tls_protocol.py`), the socket stays in plain text, but later requests are
+   forwarded only over HTTPS. Interpreters up to 0.3.0 send an HTTP upgrade request instead.
 3. The client follows redirects itself.
 4. A request that is not granted gets a 403 response whose reason phrase explains why. A failed request gets
    another status, such as 413, 502 or 504 (`permission.http_status_for_error`).
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import h11
 
+from wetware.base.tls_protocol import REQUEST_METHOD, Frame, frame
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
 from wetware.errors import WetwareError
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
 
     from wetware.schema.http_capnp import Requester, Requester_Response
     from wetware.services.tcp.channel_stream import ChannelStream
+    from wetware.services.tcp.tls_requests import TlsRequests
 
 __all__ = ["serve"]
 
@@ -51,6 +53,7 @@ _PROXY_STATUS: Final = (b"proxy-status", b"wetware")
 """Marks the proxy's own responses (RFC 9209), which `curl` reports as failures."""
 _CONNECT_TIMEOUT: Final = b"proxy-connect-timeout"
 """The header with the milliseconds that the node may take to connect."""
+_UPGRADE_RESPONSE: Final = b"HTTP/1.1 101 \r\nConnection: Upgrade\r\nUpgrade: TLS/1.3, HTTP/1.1\r\n\r\n"
 _HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
     | {_CONNECT_TIMEOUT}
@@ -104,14 +107,10 @@ class _GuestConnection:
         event = await self.next_event() if self.state.their_state is h11.SEND_BODY else None
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
-    async def upgrade(self) -> None:
+    async def upgrade(self, reply: bytes) -> None:
         """Accept the guest's request to upgrade to TLS. The guest's socket stays unencrypted."""
         await self.next_event()  # the end of that request
-        await self.send(
-            h11.InformationalResponse(
-                status_code=101, headers=[("Connection", "Upgrade"), ("Upgrade", "TLS/1.3, HTTP/1.1")]
-            )
-        )
+        await self._stream.write(reply)
         on_request, _ended = self.state.trailing_data
         self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
         if on_request:
@@ -124,7 +123,13 @@ class _GuestConnection:
 
 
 async def serve(
-    stream: ChannelStream, requester: Requester, host: str, port: int, on_request: Callable[[], None]
+    stream: ChannelStream,
+    requester: Requester,
+    host: str,
+    port: int,
+    on_request: Callable[[], None],
+    *,
+    tls_requests: TlsRequests,
 ) -> None:
     """Serve the HTTP requests on one socket.
 
@@ -134,6 +139,7 @@ async def serve(
         host: the host that the socket was opened for.
         port: the port that the socket was opened for.
         on_request: called at the start of each request.
+        tls_requests: the requests for TLS that the guest has announced.
     """
     guest = _GuestConnection(stream)
     authority = f"[{host}]" if ":" in host else host
@@ -146,10 +152,13 @@ async def serve(
     scheme = "http"
     try:
         while isinstance(request := await guest.next_event(), h11.Request):
-            if _wants_tls(request):
-                await guest.upgrade()
+            if reply := _reply_to_tls_request(request, tls_requests, host):
+                await guest.upgrade(reply)
                 scheme = "https"
                 continue
+            if refusal := _refusal(request, scheme):
+                await _send_error_and_close(guest, 403, refusal)
+                return
             on_request()
             await _proxy_request(guest, requester, request, base(scheme))
             stream.body_bytes = 0
@@ -162,10 +171,21 @@ async def serve(
         await _send_error_and_close(guest, 502, f"invalid HTTP response: {error}")
 
 
-def _wants_tls(request: h11.Request) -> bool:
-    return (request.method, request.target) == (b"OPTIONS", b"*") and any(
+def _reply_to_tls_request(request: h11.Request, announced: TlsRequests, host: str) -> bytes:
+    """Return the reply that accepts a request for TLS, or b"" for any other request."""
+    if request.method == REQUEST_METHOD and (confirmation := announced.confirm(request.target)):
+        return confirmation + frame(Frame.PROXIED, host.encode())
+    is_upgrade = (request.method, request.target) == (b"OPTIONS", b"*") and any(
         name == b"upgrade" and value.startswith(b"TLS/") for name, value in request.headers
     )
+    return _UPGRADE_RESPONSE if is_upgrade else b""
+
+
+def _refusal(request: h11.Request, scheme: str) -> str:
+    """Return why the proxy cannot do what a request expects, or ""."""
+    if scheme == "https" and request.target.lower().startswith(b"http://"):
+        return "a request on a TLS socket cannot be sent unencrypted: use an https: URL"
+    return ""
 
 
 def _end_to_end_headers(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:

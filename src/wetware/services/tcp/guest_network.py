@@ -33,6 +33,7 @@ from wetware.schema.tcp_capnp import Dialer
 from wetware.services.outbound.core.addresses import parse_ip_literal
 from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.tcp.channel_stream import ChannelStream
+from wetware.services.tcp.tls_requests import TlsRequests
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
@@ -146,7 +147,9 @@ class _GuestSocket:
 
                 assert network.http is not None, "checked above"
                 self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
-                await serve(stream, network.http, host, port, network.count_request)
+                await serve(
+                    stream, network.http, host, port, network.count_request, tls_requests=network.tls_requests
+                )
 
     async def run_http_exchange(self) -> None:
         """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
@@ -209,6 +212,7 @@ class GuestNetwork:
         loop: the event loop, which runs everything except the methods that the process calls.
         open: the number of connections that are opening, open or still sending.
         streams: the streams of the open connections.
+        tls_requests: the requests for TLS that the sandbox has announced.
         on_traffic: called with the size of each transfer (`host/buffer_charge.py`).
     """
 
@@ -227,6 +231,7 @@ class GuestNetwork:
         "on_traffic",
         "open",
         "streams",
+        "tls_requests",
     )
 
     def __init__(
@@ -237,6 +242,7 @@ class GuestNetwork:
         self.http = None if http is None else Requester(hook_of(http))
         self._lacks_grant: dict[tuple[str, int], bool] = {}
         self.open = 0
+        self.tls_requests = TlsRequests()
         self.streams: set[ChannelStream] = set()
         self.on_traffic: Callable[[int], None] | None = None
         self._tcp = None if tcp is None else Dialer(hook_of(tcp))
@@ -252,10 +258,13 @@ class GuestNetwork:
         # A process may pass an address that it has looked up to another.
         network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
         network._lacks_grant = self._lacks_grant
+        network.tls_requests = self.tls_requests
         return network
 
     # --- from any thread
     def lookup(self, name: str) -> list[str]:
+        if self.tls_requests.announce(name):
+            return [str(PLACEHOLDER_NETWORK[0])]
         try:
             host = normalize_host(name)
         except WetwareError:
@@ -318,7 +327,7 @@ class GuestNetwork:
 
     def held_bytes(self) -> int:
         """Estimate the memory that the sockets and the looked-up names keep alive."""
-        buffers = sum(stream.held_bytes for stream in self.streams)
+        buffers = sum(stream.held_bytes for stream in self.streams) + self.tls_requests.held_bytes
         return buffers + self.open * _SOCKET_BYTES + len(self._names) * _HOST_NAME_BYTES
 
     def release_socket(self) -> None:

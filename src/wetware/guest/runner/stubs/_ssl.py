@@ -11,15 +11,12 @@ from __future__ import annotations
 import os
 import socket
 import weakref
-from collections.abc import Callable
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
+
+if TYPE_CHECKING:
+    from wetware.guest.runner.tls_link import TlsLink
 
 _UNSUPPORTED_MESSAGE = "a guest has no TLS of its own: the host provides it only for https:"
-_UPGRADE_REQUEST: Final = (
-    b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
-)
-_UPGRADE_RESPONSE_PREFIX: Final = b"HTTP/1.1 101 "
-_READ_CHUNK_BYTES: Final = 16 << 10
 _WOULD_BLOCK_MESSAGE: Final = "the operation did not complete"
 
 _CONSTANTS_BY_PREFIX: Final = {
@@ -63,6 +60,9 @@ class SSLError(OSError):
     """The exception that the `ssl` module raises."""
 
     library = reason = None
+
+    def __str__(self) -> str:
+        return self.strerror if isinstance(self.strerror, str) else super().__str__()
 
 
 class SSLZeroReturnError(SSLError):
@@ -144,93 +144,6 @@ class MemoryBIO:
         self._ended = True
 
 
-class _PlaintextSSLSocket:
-    """A replacement for `_SSLSocket` that exchanges plaintext, because the host handles the TLS.
-
-    It works over either a socket or memory buffers.
-
-    Args:
-        context: The SSL context.
-        take: Reads from the peer. Returns b"" at EOF, and raises `SSLWantReadError` if no data is available.
-        give: Writes to the peer, and returns the number of bytes written.
-        hostname: The server's host name.
-        owner: The `ssl` object that wraps this one.
-    """
-
-    session = None
-    session_reused = False
-
-    def __init__(
-        self,
-        context: Any,
-        take: Callable[[int], bytes],
-        give: Callable[[Any], int],
-        hostname: str | None,
-        owner: Any,
-    ) -> None:
-        self.context = context
-        self.server_hostname = hostname
-        self.server_side = False
-        self._owner = weakref.ref(owner)  # weak, because the owner refers to this object
-        self._receive = take
-        self._send = give
-        self._upgrade_bytes_sent = 0
-        self._receive_buffer = bytearray()  # received but not yet consumed
-
-    def do_handshake(self) -> None:
-        """Send the upgrade request to the host, and wait for its response."""
-        while self._upgrade_bytes_sent < len(_UPGRADE_REQUEST):
-            self._upgrade_bytes_sent += self._send(_UPGRADE_REQUEST[self._upgrade_bytes_sent :])
-        while (end := self._receive_buffer.find(b"\r\n\r\n")) < 0:
-            more = self._receive(_READ_CHUNK_BYTES)
-            self._receive_buffer += more
-            if not more or not _UPGRADE_RESPONSE_PREFIX.startswith(
-                self._receive_buffer[: len(_UPGRADE_RESPONSE_PREFIX)]
-            ):
-                raise SSLError(_UNSUPPORTED_MESSAGE)  # the peer is not the host's proxy
-        del self._receive_buffer[: end + 4]
-
-    def read(self, size: int, buffer: Any = None) -> Any:
-        """Read into `buffer` and return the byte count, or return the bytes if there is no buffer.
-
-        At EOF, zero bytes are read.
-        """
-        if buffer is not None:
-            size = min(size, len(buffer)) if size > 0 else len(buffer)
-        if self._receive_buffer:
-            content = bytes(self._receive_buffer[:size])
-            del self._receive_buffer[:size]
-        else:
-            content = self._receive(size) if size else b""
-        if buffer is None:
-            return content
-        buffer[: len(content)] = content
-        return len(content)
-
-    def write(self, content: Any) -> int:
-        """Write, and return the number of bytes sent."""
-        return self._send(content)
-
-    def pending(self) -> int:
-        """Return the number of bytes that can be read without waiting."""
-        return len(self._receive_buffer)
-
-    def shutdown(self) -> Any:
-        """Unwrap the socket. Nothing is sent to the peer."""
-        owner = self._owner()
-        return owner if isinstance(owner, socket.socket) else None
-
-    def getpeercert(self, binary: bool = False) -> Any:
-        """Return an empty certificate: the host has verified the real one."""
-        return None if binary else {}
-
-    def version(self) -> str:
-        """Return the minimum TLS version that the host uses."""
-        return "TLSv1.2"
-
-    selected_alpn_protocol = cipher = shared_ciphers = compression = get_channel_binding = _ignore
-
-
 class SSLSession:
     """A placeholder: TLS sessions do not exist in a guest."""
 
@@ -247,6 +160,8 @@ class _SSLContext:
         *("minimum_version", "num_tickets", "options", "post_handshake_auth", "protocol", "security_level"),
         *("sni_callback", "verify_flags", "verify_mode"),
     )
+
+    check_hostname: bool
 
     def __new__(cls, protocol: int, *_arguments: Any) -> Self:
         self = super().__new__(cls)
@@ -275,9 +190,15 @@ class _SSLContext:
     set_ecdh_curve = _set_alpn_protocols = set_psk_client_callback = set_psk_server_callback = _ignore
     load_cert_chain = _raise_unsupported
 
+    def _node_settings(self) -> dict[str, object]:
+        """Return the settings that a new connection must meet."""
+        return {"check_hostname": self.check_hostname}
+
     def _wrap_socket(
         self, sock: Any, server_side: bool, server_hostname: str | None = None, *, owner: Any, session: Any
-    ) -> _PlaintextSSLSocket:
+    ) -> TlsLink:
+        from wetware.guest.runner.tls_link import TlsLink  # it imports `ssl`, which imports this module
+
         del session  # sessions cannot be resumed
         if server_side:
             _raise_unsupported()
@@ -295,7 +216,7 @@ class _SSLContext:
             except BlockingIOError:
                 raise SSLWantWriteError(3, _WOULD_BLOCK_MESSAGE) from None
 
-        return _PlaintextSSLSocket(self, take, give, server_hostname, owner)
+        return TlsLink(self, take, give, server_hostname, owner)
 
     def _wrap_bio(
         self,
@@ -306,7 +227,9 @@ class _SSLContext:
         *,
         owner: Any,
         session: Any,
-    ) -> _PlaintextSSLSocket:
+    ) -> TlsLink:
+        from wetware.guest.runner.tls_link import TlsLink
+
         del session
         if server_side:
             _raise_unsupported()
@@ -316,7 +239,7 @@ class _SSLContext:
                 raise SSLWantReadError(2, _WOULD_BLOCK_MESSAGE)
             return incoming.read(size)
 
-        return _PlaintextSSLSocket(self, take, outgoing.write, server_hostname, owner)
+        return TlsLink(self, take, outgoing.write, server_hostname, owner)
 
     def get_ciphers(self) -> list[Any]:
         """Return an empty list of ciphers."""

@@ -1,0 +1,37 @@
+"""The messages with which a guest's `ssl` module has the node do TLS for a connection.
+
+`ssl.MemoryBIO` does not know its socket, so the request must travel inside the stream:
+
+1. The guest announces two random words outside the stream, by looking up `REQUEST.CONFIRMATION.tls.invalid`.
+2. It writes `REQUEST` with the first word. Data that the program relays cannot contain that word.
+3. The node replies with the second word. No peer can, even if the request has reached it.
+4. The HTTP proxy then sends the frame `PROXIED`, and the rest of the stream is HTTP.
+
+Saved sessions keep their interpreter, so nodes must continue to understand these messages.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from struct import Struct
+from typing import Final
+
+ANNOUNCEMENT_SUFFIX: Final = ".tls.invalid"
+WORD_LENGTH: Final = 32
+REQUEST_METHOD: Final = b"^TLS"
+"""Starts with a character in which other data rarely ends, because the node must hold such an end back."""
+REQUEST: Final = REQUEST_METHOD + b" %s HTTP/1.0\r\n\r\n"
+HEADER: Final = Struct(">BI")
+"""A frame's kind, and the length of its content."""
+
+
+class Frame(IntEnum):
+    """The kind of a frame."""
+
+    PROXIED = 1
+    """The host name that the proxy verifies for each request."""
+
+
+def frame(kind: Frame, content: bytes = b"") -> bytes:
+    """Return a frame with its header."""
+    return HEADER.pack(kind, len(content)) + content

@@ -1,0 +1,227 @@
+"""The guest's end of a connection for which the node does TLS (`base/tls_protocol.py`).
+
+Invariants:
+
+1. No data and no key is sent, and no data is returned, before the node has confirmed the request.
+2. A connection that has failed stays failed.
+3. Nothing is read ahead, so `select` on the socket shows whether there is more.
+"""
+
+from __future__ import annotations
+
+import _socket
+import ipaddress
+import os
+import ssl
+import weakref
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Final, NoReturn
+
+from wetware.base.tls_protocol import (
+    ANNOUNCEMENT_SUFFIX,
+    HEADER,
+    REQUEST,
+    WORD_LENGTH,
+    Frame,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.guest.runner.stubs._ssl import _SSLContext
+
+__all__ = ["TlsLink"]
+
+_UNCONFIRMED_MESSAGE: Final = (
+    "the node has not confirmed TLS: the peer has sent plain text, or the connection does not use a grant"
+)
+
+
+class _Stage(Enum):
+    NEW = auto()
+    REQUESTED = auto()
+    CONFIRMED = auto()
+    PROXIED = auto()
+
+
+def _alternative_name(host: str) -> tuple[str, str]:
+    """Return a host as an entry of a certificate's `subjectAltName`."""
+    try:
+        return "IP Address", str(ipaddress.ip_address(host))
+    except ValueError:
+        return "DNS", host.lower().removesuffix(".")
+
+
+class TlsLink:
+    """A replacement for `_ssl._SSLSocket`, over either a socket or memory buffers.
+
+    Args:
+        context: The SSL context.
+        take: Reads from the node. Returns b"" at EOF, and raises `SSLWantReadError` if no data is available.
+        give: Writes to the node, and returns the number of bytes written.
+        hostname: The server's host name.
+        owner: The `ssl` object that wraps this one.
+    """
+
+    session = None
+    session_reused = False
+    server_side = False
+
+    def __init__(
+        self,
+        context: _SSLContext,
+        take: Callable[[int], bytes],
+        give: Callable[[bytes | memoryview], int],
+        hostname: str | None,
+        owner: object,
+    ) -> None:
+        self.context = context
+        self.server_hostname = hostname
+        self._owner = weakref.ref(owner)  # weak, because the owner refers to this object
+        self._take = take
+        self._give = give
+        # As in OpenSSL, later changes to the context cannot weaken this connection.
+        self._settings = context._node_settings()  # noqa: SLF001 - hidden only from users of `ssl`
+        self._stage = _Stage.NEW
+        self._failure: tuple[type[ssl.SSLError], int, str, dict[str, object]] | None = None
+        self._awaited = b""  # the rest of the confirmation
+        self._unsent = memoryview(b"")
+        self._partial = b""  # the start of the next frame
+        self._facts: dict[str, object] = {}  # what the node has reported of the handshake
+
+    def _fail(
+        self, kind: type[ssl.SSLError], number: int, message: str, details: dict[str, object]
+    ) -> NoReturn:
+        self._failure = kind, number, message, details
+        error = kind(number, message)
+        vars(error).update(details)
+        try:
+            raise error
+        finally:
+            del error  # the cycle with its traceback would keep the socket open
+
+    def _receive(self, size: int) -> bytes:
+        content = self._take(size)
+        if not content:
+            raise ssl.SSLEOFError(ssl.SSL_ERROR_EOF, "EOF occurred in violation of protocol")
+        return content
+
+    def _fill(self, size: int) -> None:
+        while len(self._partial) < size:
+            self._partial += self._receive(size - len(self._partial))
+
+    def _flush(self) -> None:
+        while self._unsent:
+            self._unsent = self._unsent[self._give(self._unsent) :]
+
+    def do_handshake(self) -> None:
+        """Have the node start TLS, unless it has done so."""
+        if self._failure is not None:
+            self._fail(*self._failure)
+        if self._stage is _Stage.NEW:
+            self._announce()
+        while self._stage is _Stage.REQUESTED:
+            self._flush()
+            content = self._receive(len(self._awaited))
+            if not self._awaited.startswith(content):
+                self._fail(ssl.SSLError, 1, _UNCONFIRMED_MESSAGE, {"reason": "WRONG_VERSION_NUMBER"})
+            self._awaited = self._awaited[len(content) :]
+            if not self._awaited:
+                self._stage = _Stage.CONFIRMED
+        while self._stage is _Stage.CONFIRMED:
+            self._flush()
+            self._next_frame()
+
+    def _announce(self) -> None:
+        request, confirmation = (os.urandom(WORD_LENGTH // 2).hex() for _ in range(2))
+        try:  # not through `socket`, whose resolver a program may have replaced
+            _socket.getaddrinfo(f"{request}.{confirmation}{ANNOUNCEMENT_SUFFIX}".encode(), 1)
+        except OSError:
+            self._fail(ssl.SSLError, 1, _UNCONFIRMED_MESSAGE, {})
+        self._awaited = confirmation.encode()
+        self._unsent = memoryview(REQUEST % request.encode())
+        self._stage = _Stage.REQUESTED
+
+    def _next_frame(self) -> None:
+        self._fill(HEADER.size)
+        kind, size = HEADER.unpack_from(self._partial)
+        self._fill(HEADER.size + size)
+        content = self._partial[HEADER.size :]
+        self._partial = b""
+        if kind == Frame.PROXIED:
+            self._accept_proxy(content.decode())
+
+    def _accept_proxy(self, host: str) -> None:
+        """Continue through the HTTP proxy, unless the context requires more than the proxy does."""
+        settings = self._settings
+        name = _alternative_name(host)
+        if settings["check_hostname"] and _alternative_name(self.server_hostname or host) != name:
+            problem = f"the HTTP grant verifies the name {host!r}, not {self.server_hostname!r}"
+            details = {"reason": "CERTIFICATE_VERIFY_FAILED", "verify_code": 62, "verify_message": problem}
+            self._fail(ssl.SSLCertVerificationError, 1, f"{problem}: grant `tcp` instead", details)
+        # The proxy connects later, and sends a request only to a server that has proven this name.
+        self._facts = {"certificate": {"subjectAltName": (name,)}, "version": "TLSv1.2"}
+        self._stage = _Stage.PROXIED
+
+    def read(self, size: int, buffer: bytearray | memoryview | None = None) -> bytes | int:
+        """Read into `buffer` and return the byte count, or return the bytes if there is no buffer."""
+        if buffer is None:
+            return self._read(size)
+        with memoryview(buffer).cast("B") as view:
+            content = self._read(min(size, len(view)) if size > 0 else len(view))
+            view[: len(content)] = content
+        return len(content)
+
+    def _read(self, size: int) -> bytes:
+        if size < 0:
+            raise ValueError("size should not be negative")
+        if not size:
+            return b""
+        self.do_handshake()
+        return self._take(size)
+
+    def write(self, content: bytes | memoryview) -> int:
+        """Write, and return the number of bytes sent."""
+        self.do_handshake()
+        return self._give(content)
+
+    def pending(self) -> int:
+        """Return the number of bytes that have been read ahead."""
+        return 0
+
+    def shutdown(self) -> object:
+        """End TLS, and return the socket."""
+        owner = self._owner()
+        return owner if isinstance(owner, _socket.socket) else None
+
+    def getpeercert(self, binary: bool = False) -> object:
+        """Return what the node has verified of the server's certificate, or its bytes."""
+        if not self._facts:
+            raise ValueError("handshake not done yet")
+        return self._binary_fact("der") if binary else self._facts["certificate"]
+
+    def _binary_fact(self, name: str) -> bytes | None:
+        return bytes.fromhex(str(self._facts.get(name, ""))) or None
+
+    def get_channel_binding(self, kind: str = "tls-unique") -> bytes | None:
+        """Return the connection's channel binding."""
+        if kind != "tls-unique":
+            raise ValueError(f"{kind!r} channel binding type not implemented")
+        return self._binary_fact("binding")
+
+    def version(self) -> object:
+        """Return the TLS version; for the proxy, its minimum."""
+        return self._facts.get("version")
+
+    def cipher(self) -> object:
+        """Return the cipher's name, TLS version and strength."""
+        return self._facts.get("cipher")
+
+    def selected_alpn_protocol(self) -> object:
+        """Return the protocol that the server has chosen."""
+        return self._facts.get("alpn")
+
+    def compression(self) -> None:
+        """Return None, as for any client without compression."""
+
+    shared_ciphers = compression
