@@ -124,9 +124,9 @@ def test_unrelated_os_error_in_a_coroutine_gets_no_network_hint(python):
     assert python(source) == "PermissionError: no calls left"
 
 
-def test_loading_a_tls_certificate_explains_the_limitation(python):
-    assert python("import ssl; ssl.create_default_context().load_cert_chain('x')") == (
-        "ssl.SSLError: a guest has no TLS of its own: the host provides it only for https:"
+def test_loading_a_tls_servers_certificate_explains_the_limitation(python):
+    assert python("import ssl; ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain('x')") == (
+        "ssl.SSLError: a guest can only be a TLS client, with certificates: for HTTPS, use --serve --tls-cert"
     )
 
 

@@ -52,7 +52,7 @@ async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python
         ),
         (
             "import ssl; ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain('x')",
-            "SSLError: a guest has no TLS of its own: the host provides it only for https:",
+            "SSLError: a guest can only be a TLS client, with certificates",
         ),
     ],
 )

@@ -1872,6 +1872,22 @@ func (s LoopbackGrants_grantsLoopback_Results) SetGranted(v bool) {
 	capnp.Struct(s).SetBit(0, v)
 }
 
+func (s LoopbackGrants_grantsLoopback_Results) HttpsSecrets() bool {
+	return capnp.Struct(s).Bit(1)
+}
+
+func (s LoopbackGrants_grantsLoopback_Results) SetHttpsSecrets(v bool) {
+	capnp.Struct(s).SetBit(1, v)
+}
+
+func (s LoopbackGrants_grantsLoopback_Results) HttpSecrets() bool {
+	return capnp.Struct(s).Bit(2)
+}
+
+func (s LoopbackGrants_grantsLoopback_Results) SetHttpSecrets(v bool) {
+	capnp.Struct(s).SetBit(2, v)
+}
+
 // LoopbackGrants_grantsLoopback_Results_List is a list of LoopbackGrants_grantsLoopback_Results.
 type LoopbackGrants_grantsLoopback_Results_List = capnp.StructList[LoopbackGrants_grantsLoopback_Results]
 

@@ -6,6 +6,8 @@
 2. It writes `REQUEST` with the first word. Data that the program relays cannot contain that word.
 3. The node replies with the second word. No peer can, even if the request has reached it.
 4. The HTTP proxy then sends the frame `PROXIED`, and the rest of the stream is HTTP.
+5. On a TCP connection, the node sends `READY`, and the guest `ROOTS`, `IDENTITY` and `SETTINGS`. After
+   `ESTABLISHED`, both send `DATA` until `CLOSE`. The node can end with `ERROR` at any time.
 
 Saved sessions keep their interpreter, so nodes must continue to understand these messages.
 """
@@ -30,8 +32,28 @@ class Frame(IntEnum):
 
     PROXIED = 1
     """The host name that the proxy verifies for each request."""
+    READY = 2
+    ROOTS = 3
+    """The trusted certificates and revocation lists, as PEM."""
+    IDENTITY = 4
+    """The client's certificate chain and key, as PEM."""
+    SETTINGS = 5
+    ESTABLISHED = 6
+    DATA = 7
+    CLOSE = 8
+    """Stands for the alert `close_notify`. A stream that ends without it may have been truncated."""
+    ERROR = 9
 
 
-def frame(kind: Frame, content: bytes = b"") -> bytes:
+MAX_GUEST_FRAME_BYTES: Final = {
+    Frame.ROOTS: 1 << 20,
+    Frame.IDENTITY: 64 << 10,
+    Frame.SETTINGS: 16 << 10,
+    Frame.DATA: (128 << 10) - HEADER.size,  # or the last bytes of each frame would take a write of their own
+    Frame.CLOSE: 0,
+}
+
+
+def frame(kind: Frame, content: bytes | memoryview = b"") -> bytes:
     """Return a frame with its header."""
     return HEADER.pack(kind, len(content)) + content

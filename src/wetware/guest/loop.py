@@ -327,6 +327,21 @@ class GuestLoop(asyncio.SelectorEventLoop):
         signal.signal(sig, signal.default_int_handler if sig == signal.SIGINT else signal.SIG_DFL)
         return True
 
+    def _check_thread(self) -> None:
+        if asyncio._get_running_loop() is not self:  # noqa: SLF001 - it is in `sqlalchemy_greenlet.py`'s threads
+            super()._check_thread()  # type: ignore[misc]  # private to asyncio
+
+    async def start_tls(
+        self, transport: asyncio.BaseTransport, protocol: asyncio.BaseProtocol, *args: object, **named: object
+    ) -> asyncio.Transport | None:
+        """Start TLS, unless a stream has unread plain text, which it would later return as if protected."""
+        if getattr(getattr(protocol, "_stream_reader", None), "_buffer", None):
+            import ssl
+
+            transport.close()
+            raise ssl.SSLError(1, "the peer has sent plain text before the handshake: read it first")
+        return await super().start_tls(transport, protocol, *args, **named)  # type: ignore[arg-type]  # as above
+
     @property
     def uses_threads(self) -> bool:
         """Whether blocking calls run in threads by default.

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from wetware.host.web_applications import RunningSite
     from wetware.process.handle import ProcessHandle
     from wetware.services.tcp.guest_network import GuestNetwork
+    from wetware.services.tcp.tls_work import TlsWork
     from wetware.spawn.exports import PlainClient
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
@@ -75,6 +76,7 @@ class Process:
         *(
             "_buffers",
             "_id",
+            "_tls_work",
             "_usage",
             "above",
             "args",
@@ -138,6 +140,7 @@ class Process:
         self.reuse_label = plan.get("reuse_label", "")
         self.root: Process | None = None  # set if this is a subprocess of that process's sandbox
         self.offer = Offer()
+        self._tls_work: TlsWork | None = None
         self._buffers: BufferCharge | None = None
         self.payers: tuple[Payer, ...] = ()
         self.handle_charge: Callable[[], HandleCharge | None] | None = None  # a weak reference
@@ -248,6 +251,10 @@ class Process:
             self.charge_for(self.direct_calls)
         if (network := cast("GuestNetwork | None", self.fiber.network)) is not None:
             network.on_traffic = self.buffers.add_source(network.held_bytes)
+            self._tls_work = network.tls_work
+            self._tls_work.account = self.account_name
+            self._tls_work.on_cpu = self.charge_cpu
+            self._tls_work.on_growth = network.on_traffic
 
     def charge_for(self, calls: DirectCalls) -> None:
         """Charge this process for the memory and the CPU time of these calls."""
@@ -276,6 +283,8 @@ class Process:
             fiber.cpu_ns += nanoseconds
             if fiber.state != "running":  # otherwise the scheduler counts it as a part of the time slice
                 over = self.executor.memory.charge(fiber.budgets, nanoseconds)
+                if self.root is not None and fiber.posix is not None:  # its next slice applies the limit
+                    fiber.posix.sandbox.usage.charge_cpu(nanoseconds)
         else:
             fiber.charge_cpu(nanoseconds)
         used, allowed = self.cpu_and_memory()[0], fiber.limits.cpu
@@ -303,6 +312,8 @@ class Process:
         if self.direct_calls is not None:
             self.direct_calls.close()
             self.direct_calls.sender.on_cpu = None  # a reference cycle
+        if self._tls_work is not None:
+            self._tls_work.close()
         if self._buffers is not None:
             self._buffers.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):

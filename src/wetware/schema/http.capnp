@@ -67,6 +67,8 @@ interface LoopbackGrants @0x8e3c5e0a1f8b7d42 {
   # Its id is that of a node's ping, which the leashes of all versions forward without counting it as a
   # call or requesting approval.
 
-  grantsLoopback @0 (host :Text, port :UInt16) -> (granted :Bool);
-  # False if the port is not granted, or the host is neither `localhost` nor a loopback address.
+  grantsLoopback @0 (host :Text, port :UInt16) -> (granted :Bool, httpsSecrets :Bool, httpSecrets :Bool);
+  # `granted` is false if the port is not granted, or the host is neither `localhost` nor a loopback address.
+  # The others are for any host: whether requests with that scheme get secret headers, which a connection
+  # through a TCP grant would lack.
 }

@@ -251,6 +251,8 @@ class LoopbackGrants_GrantsLoopbackResults(_rt.StructReader, size=(1, 0), id=0xb
     __slots__ = ()
     Builder: _rt.TypeAlias = "LoopbackGrants_GrantsLoopbackResults_Builder"
     granted: _rt.Bool = _rt.at(0)
+    https_secrets: _rt.Bool = _rt.at(1)
+    http_secrets: _rt.Bool = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[LoopbackGrants_GrantsLoopbackResults_Fields]) -> LoopbackGrants_GrantsLoopbackResults_Builder:
         return _rt.new_message(LoopbackGrants_GrantsLoopbackResults_Builder, fields)
@@ -270,7 +272,10 @@ class LoopbackGrants(_rt.Client, id=0x8e3c5e0a1f8b7d42):
     Server: _rt.TypeAlias = "LoopbackGrants_Server"
     @_rt.method(0)
     def grants_loopback(self, **params: _rt.Unpack[LoopbackGrants_GrantsLoopbackParams_Fields]) -> LoopbackGrants_GrantsLoopbackResults_Promise:
-        """False if the port is not granted, or the host is neither `localhost` nor a loopback address."""
+        """`granted` is false if the port is not granted, or the host is neither `localhost` nor a loopback address.
+        The others are for any host: whether requests with that scheme get secret headers, which a connection
+        through a TCP grant would lack.
+        """
         ...
 class LoopbackGrants_Server(_rt.Server, client=LoopbackGrants):
     __slots__ = ()
@@ -328,5 +333,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "host": "str | None", "port": "int",
     }, total=False)
     LoopbackGrants_GrantsLoopbackResults_Fields = _rt.TypedDict("LoopbackGrants_GrantsLoopbackResults_Fields", {
-        "granted": "bool",
+        "granted": "bool", "https_secrets": "bool", "http_secrets": "bool",
     }, total=False)

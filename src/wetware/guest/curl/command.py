@@ -77,7 +77,9 @@ class _Transfer:
         try:
             while True:
                 connect_deadline = connect_seconds and time.monotonic() + connect_seconds
-                with contextlib.closing(Connection(self._request.url, deadline, connect_deadline)) as server:
+                insecure = "insecure" in self._options
+                server = Connection(self._request.url, deadline, connect_deadline, insecure=insecure)
+                with contextlib.closing(server):
                     self._send(server)
                     self._read_head(server, output)
                     if not (self._location() and "location" in self._options):

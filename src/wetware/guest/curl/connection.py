@@ -46,14 +46,18 @@ class Connection:
     Deadlines are times of the monotonic clock, or 0.
     """
 
-    def __init__(self, url: SplitResult, deadline: float, connect_deadline: float) -> None:
+    def __init__(self, url: SplitResult, deadline: float, connect_deadline: float, *, insecure: bool) -> None:
         self._buffer = b""
         self._deadline = min(filter(None, (deadline, connect_deadline)), default=0)
         host, port = url.hostname or "", port_of(url)
         try:
             self._socket = socket.create_connection((host, port), self._seconds_left())
             if url.scheme == "https":  # the node verifies the certificate
-                self._socket = ssl.create_default_context().wrap_socket(self._socket, server_hostname=host)
+                context = ssl.create_default_context()
+                if insecure:
+                    context.check_hostname = False
+                    context.verify_mode = ssl.CERT_NONE
+                self._socket = context.wrap_socket(self._socket, server_hostname=host)
         except TimeoutError:
             raise
         except (socket.gaierror, UnicodeError):

@@ -10,19 +10,23 @@ Invariants:
 from __future__ import annotations
 
 import _socket
+import contextlib
 import ipaddress
+import json
 import os
 import ssl
 import weakref
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from wetware.base.tls_protocol import (
     ANNOUNCEMENT_SUFFIX,
     HEADER,
+    MAX_GUEST_FRAME_BYTES,
     REQUEST,
     WORD_LENGTH,
     Frame,
+    frame,
 )
 
 if TYPE_CHECKING:
@@ -42,6 +46,14 @@ class _Stage(Enum):
     REQUESTED = auto()
     CONFIRMED = auto()
     PROXIED = auto()
+    ESTABLISHED = auto()
+
+
+def _with_tuples(value: object) -> object:
+    """Restore the tuples that JSON has turned into lists."""
+    if isinstance(value, dict):
+        return {key: _with_tuples(each) for key, each in value.items()}
+    return tuple(map(_with_tuples, value)) if isinstance(value, list) else value
 
 
 def _alternative_name(host: str) -> tuple[str, str]:
@@ -88,6 +100,10 @@ class TlsLink:
         self._unsent = memoryview(b"")
         self._partial = b""  # the start of the next frame
         self._facts: dict[str, object] = {}  # what the node has reported of the handshake
+        self._unread_bytes = 0  # of the current data frame
+        self._framed_bytes = 0  # of the current write, which the caller repeats if it is interrupted
+        self._has_sent_close = False
+        self._has_received_close = False
 
     def _fail(
         self, kind: type[ssl.SSLError], number: int, message: str, details: dict[str, object]
@@ -145,11 +161,37 @@ class TlsLink:
     def _next_frame(self) -> None:
         self._fill(HEADER.size)
         kind, size = HEADER.unpack_from(self._partial)
+        if kind == Frame.DATA:
+            self._unread_bytes = size
+            size = 0  # `read` takes the content
         self._fill(HEADER.size + size)
         content = self._partial[HEADER.size :]
         self._partial = b""
         if kind == Frame.PROXIED:
             self._accept_proxy(content.decode())
+        elif kind == Frame.READY:
+            self._send_settings()
+        elif kind == Frame.ESTABLISHED:
+            self._facts = cast("dict[str, object]", _with_tuples(json.loads(content)))
+            self._stage = _Stage.ESTABLISHED
+        elif kind == Frame.CLOSE:
+            self._has_received_close = True
+        elif kind == Frame.ERROR:
+            name, number, message, details = json.loads(content)
+            self._fail(getattr(ssl, name), number, message, details)
+
+    def _send_settings(self) -> None:
+        settings = self._settings | {"server_hostname": self.server_hostname or ""}
+        contents = {
+            Frame.ROOTS: b"\n".join(cast("list[bytes]", settings.pop("roots"))),
+            Frame.IDENTITY: cast("bytes", settings.pop("identity")),
+            Frame.SETTINGS: json.dumps(settings).encode(),
+        }
+        for kind, content in contents.items():
+            if len(content) > MAX_GUEST_FRAME_BYTES[kind]:  # the node would only reset the connection
+                problem = f"the TLS context has {len(content)} bytes of {kind.name.lower()}"
+                self._fail(ssl.SSLError, 1, f"{problem}: use at most {MAX_GUEST_FRAME_BYTES[kind]}", {})
+        self._unsent = memoryview(b"".join(frame(*each) for each in contents.items()))
 
     def _accept_proxy(self, host: str) -> None:
         """Continue through the HTTP proxy, unless the context requires more than the proxy does."""
@@ -159,6 +201,16 @@ class TlsLink:
             problem = f"the HTTP grant verifies the name {host!r}, not {self.server_hostname!r}"
             details = {"reason": "CERTIFICATE_VERIFY_FAILED", "verify_code": 62, "verify_message": problem}
             self._fail(ssl.SSLCertVerificationError, 1, f"{problem}: grant `tcp` instead", details)
+        demands = {
+            "send a client certificate": settings["identity"],
+            "require TLS 1.3": settings["minimum_version"] == ssl.TLSVersion.TLSv1_3,
+            "check revocation lists": cast("int", settings["verify_flags"]) & ssl.VERIFY_CRL_CHECK_CHAIN,
+        }
+        for demand, is_made in demands.items():
+            if is_made:
+                self._fail(
+                    ssl.SSLError, 1, f"the HTTP grant for {host} cannot {demand}: grant `tcp` instead", {}
+                )
         # The proxy connects later, and sends a request only to a server that has proven this name.
         self._facts = {"certificate": {"subjectAltName": (name,)}, "version": "TLSv1.2"}
         self._stage = _Stage.PROXIED
@@ -178,12 +230,43 @@ class TlsLink:
         if not size:
             return b""
         self.do_handshake()
+        if self._stage is _Stage.ESTABLISHED:
+            while not self._unread_bytes:
+                if self._has_received_close:
+                    return b""
+                self._next_frame()
+            content = self._receive(min(size, self._unread_bytes))
+            self._unread_bytes -= len(content)
+            return content
         return self._take(size)
 
     def write(self, content: bytes | memoryview) -> int:
         """Write, and return the number of bytes sent."""
         self.do_handshake()
+        if self._stage is _Stage.ESTABLISHED:
+            with memoryview(content).cast("B") as view:
+                return self._write_frames(view)
         return self._give(content)
+
+    def _write_frames(self, content: memoryview) -> int:
+        if self._has_sent_close:
+            raise ssl.SSLError(1, "cannot write after TLS was shut down")
+        if len(content) < self._framed_bytes:
+            raise ssl.SSLError(1, "bad write retry: repeat an interrupted write with the same data")
+        try:
+            self._flush()
+            while chunk := content[self._framed_bytes :][: MAX_GUEST_FRAME_BYTES[Frame.DATA]]:
+                self._unsent = memoryview(frame(Frame.DATA, chunk))
+                self._framed_bytes += len(chunk)
+                chunk.release()  # or an error's traceback would keep the caller from resizing its buffer
+                self._flush()
+        except ConnectionError:
+            if not self._unread_bytes:
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    self._next_frame()  # raises the reason, such as a server's demand for a certificate
+            raise
+        self._framed_bytes = 0
+        return len(content)
 
     def pending(self) -> int:
         """Return the number of bytes that have been read ahead."""
@@ -191,6 +274,15 @@ class TlsLink:
 
     def shutdown(self) -> object:
         """End TLS, and return the socket."""
+        if self._stage is _Stage.ESTABLISHED:
+            if not self._has_sent_close:
+                self._has_sent_close = True
+                self._unsent = memoryview(bytes(self._unsent) + frame(Frame.CLOSE))
+            self._flush()
+            with contextlib.suppress(ssl.SSLEOFError):  # many servers just close
+                if self._read(1):
+                    details: dict[str, object] = {"reason": "APPLICATION_DATA_AFTER_CLOSE_NOTIFY"}
+                    self._fail(ssl.SSLError, 1, "application data after close notify", details)
         owner = self._owner()
         return owner if isinstance(owner, _socket.socket) else None
 
@@ -198,16 +290,13 @@ class TlsLink:
         """Return what the node has verified of the server's certificate, or its bytes."""
         if not self._facts:
             raise ValueError("handshake not done yet")
-        return self._binary_fact("der") if binary else self._facts["certificate"]
+        if binary:
+            return bytes.fromhex(str(self._facts.get("der", ""))) or None
+        return self._facts["certificate"]
 
-    def _binary_fact(self, name: str) -> bytes | None:
-        return bytes.fromhex(str(self._facts.get(name, ""))) or None
-
-    def get_channel_binding(self, kind: str = "tls-unique") -> bytes | None:
-        """Return the connection's channel binding."""
-        if kind != "tls-unique":
-            raise ValueError(f"{kind!r} channel binding type not implemented")
-        return self._binary_fact("binding")
+    def get_channel_binding(self, kind: str) -> NoReturn:
+        """Refuse every kind, because `ssl.CHANNEL_BINDING_TYPES` lists none."""
+        raise ValueError(f"{kind!r} channel binding type not implemented")
 
     def version(self) -> object:
         """Return the TLS version; for the proxy, its minimum."""
@@ -222,6 +311,6 @@ class TlsLink:
         return self._facts.get("alpn")
 
     def compression(self) -> None:
-        """Return None, as for any client without compression."""
+        """Return None, because the node reports no such detail."""
 
-    shared_ciphers = compression
+    get_unverified_chain = get_verified_chain = shared_ciphers = compression

@@ -170,9 +170,24 @@ class RequesterServer(Requester_Server, LoopbackGrants_Server):
         self, *, host: str, port: int, context: object
     ) -> LoopbackGrants_GrantsLoopbackResults_Fields:
         try:
-            return {"granted": is_loopback(self.scope.find_route(host, port).host)}
+            route = self.scope.find_route(host, port)
         except WetwareError:
             return {"granted": False}
+
+        def has_secrets(scheme: str) -> bool:
+            name = f"[{route.host}]" if ":" in route.host else route.host
+            try:
+                return bool(
+                    self._permission.secrets.headers_for(parse_url(f"{scheme}://{name}:{port}"), route)
+                )
+            except WetwareError:  # they must not be sent unencrypted
+                return False
+
+        return {
+            "granted": is_loopback(route.host),
+            "https_secrets": has_secrets("https"),
+            "http_secrets": has_secrets("http"),
+        }
 
 
 class Http(RequesterServer):

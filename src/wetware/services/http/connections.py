@@ -15,11 +15,11 @@ from __future__ import annotations
 import asyncio
 import ssl
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.services.http.connection import Connection
+from wetware.services.outbound.trusted_roots import load_node_roots
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,16 +31,14 @@ if TYPE_CHECKING:
 __all__ = ["Pool"]
 
 IDLE_SECONDS: Final = 15.0
+_UNKNOWN_AUTHORITY_CODES: Final = range(18, 22)
+"""OpenSSL's codes for a self-signed certificate or an unknown issuer."""
 
 
 def _default_tls_context() -> ssl.SSLContext:
     """Return a TLS context that trusts the system's certificate authorities, or certifi's if it has none."""
     context = ssl.create_default_context()
-    paths = ssl.get_default_verify_paths()
-    if not context.get_ca_certs() and not (paths.capath and any(Path(paths.capath).iterdir())):
-        import certifi
-
-        context.load_verify_locations(certifi.where())
+    load_node_roots(context)
     return context
 
 
@@ -140,6 +138,8 @@ class Pool:
             opened.close()
             why = getattr(error, "verify_message", "") or getattr(error, "reason", "") or error.strerror
             why = why or str(error) or "the server closed the connection"
+            if getattr(error, "verify_code", 0) in _UNKNOWN_AUTHORITY_CODES:
+                why += "; to trust a private CA, set SSL_CERT_FILE on the node, or pass Http(tls=...)"
             code = (
                 "untrusted-certificate" if isinstance(error, ssl.SSLCertVerificationError) else "tls-failed"
             )

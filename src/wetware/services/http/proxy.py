@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.services.tcp.channel_stream import ChannelStream
     from wetware.services.tcp.tls_requests import TlsRequests
 
-__all__ = ["serve"]
+__all__ = ["first_scheme", "serve"]
 
 _T = TypeVar("_T")
 
@@ -53,6 +53,8 @@ _PROXY_STATUS: Final = (b"proxy-status", b"wetware")
 """Marks the proxy's own responses (RFC 9209), which `curl` reports as failures."""
 _CONNECT_TIMEOUT: Final = b"proxy-connect-timeout"
 """The header with the milliseconds that the node may take to connect."""
+_REQUEST_START: Final = re.compile(rb"[A-Z^]*+(\Z| \S*+(\Z| \Z| H))")
+_REQUEST_START_BYTES: Final = 1024
 _UPGRADE_RESPONSE: Final = b"HTTP/1.1 101 \r\nConnection: Upgrade\r\nUpgrade: TLS/1.3, HTTP/1.1\r\n\r\n"
 _HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
@@ -171,20 +173,49 @@ async def serve(
         await _send_error_and_close(guest, 502, f"invalid HTTP response: {error}")
 
 
+async def first_scheme(stream: ChannelStream) -> str:
+    """Return the scheme of a socket's first request, or "" if the proxy cannot serve it. Consumes nothing."""
+    parser = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
+    seen = bytearray()
+    request: object = h11.NEED_DATA
+    with suppress(h11.RemoteProtocolError):
+        # h11 waits for an empty line, which another protocol may never send.
+        while request is h11.NEED_DATA and _REQUEST_START.match(seen, 0, _REQUEST_START_BYTES):
+            content = await stream.read(CHUNK_BYTES)
+            seen += content
+            stream.body_bytes = 2 * len(seen)
+            parser.receive_data(content)
+            request = parser.next_event()
+    stream.body_bytes = 0
+    stream.unread(bytes(seen))
+    if not isinstance(request, h11.Request) or request.http_version > b"1.1" or _is_websocket(request):
+        return ""
+    return "https" if request.method == REQUEST_METHOD or _is_tls_upgrade(request) else "http"
+
+
+def _is_websocket(request: h11.Request) -> bool:
+    return any(name == b"upgrade" and b"websocket" in value.lower() for name, value in request.headers)
+
+
+def _is_tls_upgrade(request: h11.Request) -> bool:
+    return (request.method, request.target) == (b"OPTIONS", b"*") and any(
+        name == b"upgrade" and value.startswith(b"TLS/") for name, value in request.headers
+    )
+
+
 def _reply_to_tls_request(request: h11.Request, announced: TlsRequests, host: str) -> bytes:
     """Return the reply that accepts a request for TLS, or b"" for any other request."""
     if request.method == REQUEST_METHOD and (confirmation := announced.confirm(request.target)):
         return confirmation + frame(Frame.PROXIED, host.encode())
-    is_upgrade = (request.method, request.target) == (b"OPTIONS", b"*") and any(
-        name == b"upgrade" and value.startswith(b"TLS/") for name, value in request.headers
-    )
-    return _UPGRADE_RESPONSE if is_upgrade else b""
+    return _UPGRADE_RESPONSE if _is_tls_upgrade(request) else b""
 
 
 def _refusal(request: h11.Request, scheme: str) -> str:
     """Return why the proxy cannot do what a request expects, or ""."""
     if scheme == "https" and request.target.lower().startswith(b"http://"):
         return "a request on a TLS socket cannot be sent unencrypted: use an https: URL"
+    if _is_websocket(request):
+        return "a WebSocket needs the grant `tcp` (--connect HOST:PORT), and a host without secret headers"
     return ""
 
 

@@ -22,7 +22,7 @@ class ChannelStream:
         count_bytes: called with the number of bytes transferred in either direction.
 
     Attributes:
-        body_bytes: the memory that the stream's user holds for the current HTTP request and response.
+        body_bytes: the memory that the stream's user holds for the current HTTP exchange or TLS frame.
     """
 
     __slots__ = (
@@ -74,6 +74,22 @@ class ChannelStream:
         content = bytes(memoryview(self._read_buffer)[:limit])
         del self._read_buffer[:limit]
         return content
+
+    async def read_exactly(self, size: int) -> bytes:
+        """Return `size` bytes written by the guest. Raises `EOFError`."""
+        content = bytearray()
+        while len(content) < size:
+            more = await self.read(size - len(content))
+            if not more:
+                raise EOFError
+            if len(more) == size:  # saves two copies
+                return more
+            content += more
+        return bytes(content)
+
+    def unread(self, content: bytes) -> None:
+        """Put back the bytes that were read last."""
+        self._read_buffer[:0] = content
 
     async def write(self, content: bytes) -> None:
         """Send bytes to the guest, and wait while its buffer is full."""

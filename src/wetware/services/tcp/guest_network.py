@@ -11,6 +11,8 @@ Invariants:
    server there, and must not find the port open.
 4. Bytes written before a socket is closed are still sent.
 5. A connection that has failed never reads as finished.
+6. A connection is also proxied if its first request gets secret headers, which TCP would leave out.
+7. From a guest's request for TLS on, nothing is relayed as plain text (`tls_relay.py`).
 
 The named test is in `tests/guest/test_network.py`.
 """
@@ -22,7 +24,7 @@ import contextlib
 import threading
 from functools import partial
 from ipaddress import IPv4Address, IPv4Network
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
@@ -34,6 +36,7 @@ from wetware.services.outbound.core.addresses import parse_ip_literal
 from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.services.tcp.tls_requests import TlsRequests
+from wetware.services.tcp.tls_work import TlsWork
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
@@ -42,6 +45,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.schema.tcp_capnp import Connection
+    from wetware.services.tcp.tls_relay import TlsRelay
     from wetware.spawn.usage import Usage
     from wetware.wasm.streams.waker import Waker
 
@@ -51,7 +55,7 @@ PLACEHOLDER_NETWORK: Final = IPv4Network("198.18.0.0/15")
 """The address block reserved for benchmarking, which no Internet host uses."""
 MAX_HOST_NAMES: Final = 10_000
 MAX_SOCKETS: Final = 256
-_MAX_CACHED_LOOPBACK_PORTS: Final = 64
+_MAX_CACHED_PORTS: Final = 64
 _HOST_NAME_BYTES: Final = 400
 _SOCKET_BYTES: Final = 32 << 10
 """The memory of a socket's tasks and objects, without its buffers."""
@@ -59,6 +63,13 @@ CHUNK_BYTES: Final = 64 << 10
 ACCESS_DENIED_CODE: Final = "access-denied"
 LINGER_SECONDS: Final = 30.0
 """How long to keep sending buffered data after a socket is closed."""
+
+
+class _HttpPort(NamedTuple):
+    """What the HTTP capability has reported about a host and port."""
+
+    lacks_loopback_grant: bool = False
+    schemes_with_secrets: tuple[str, ...] = ()
 
 
 class _GuestSocket:
@@ -130,26 +141,48 @@ class _GuestSocket:
 
     async def run_connection(self, host: str, port: int, *, own_loopback: bool) -> None:
         network = self._network
+        if schemes := await network.schemes_with_secrets(host, port):
+            await self._route_by_first_request(host, port, schemes)
+            return
         connection, problem = await network.dial(host, port)
         if connection is None and (
             problem != ACCESS_DENIED_CODE
             or network.http is None
-            or (own_loopback and await network.lacks_loopback_grant(host, port))
+            or (own_loopback and (await network.http_port(host, port)).lacks_loopback_grant)
         ):
             self._finish_connecting(None, problem)
             return
         with self._open_stream() as stream:
-            if connection is not None:
-                with connection:  # closes the connection on exit, even if references to it remain
-                    await self._relay(stream, connection)
-            else:
-                from wetware.services.http.proxy import serve
+            await self._serve(stream, connection, host, port)
 
-                assert network.http is not None, "checked above"
-                self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
-                await serve(
-                    stream, network.http, host, port, network.count_request, tls_requests=network.tls_requests
-                )
+    async def _route_by_first_request(self, host: str, port: int, proxied_schemes: tuple[str, ...]) -> None:
+        from wetware.services.http.proxy import first_scheme
+
+        with self._open_stream() as stream:
+            connection = None
+            if await first_scheme(stream) not in proxied_schemes:
+                connection, problem = await self._network.dial(host, port)
+                if connection is None and problem != ACCESS_DENIED_CODE:
+                    stream.fail()
+                    return
+            await self._serve(stream, connection, host, port)
+
+    async def _serve(
+        self, stream: ChannelStream, connection: Connection | None, host: str, port: int
+    ) -> None:
+        """Relay the stream to the connection, or proxy it if there is none."""
+        network = self._network
+        if connection is not None:
+            with connection:  # closes the connection on exit, even if references to it remain
+                await self._relay(stream, connection)
+        else:
+            from wetware.services.http.proxy import serve
+
+            assert network.http is not None, "the caller has checked"
+            self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
+            await serve(
+                stream, network.http, host, port, network.count_request, tls_requests=network.tls_requests
+            )
 
     async def run_http_exchange(self) -> None:
         """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
@@ -177,15 +210,29 @@ class _GuestSocket:
 
     async def _relay(self, stream: ChannelStream, connection: Connection) -> None:
         """Relay bytes in both directions until both reach EOF."""
+        tls: TlsRelay | None = None
 
         async def relay_to_guest() -> None:
             while content := bytes((await connection.pull(limit=CHUNK_BYTES)).content):
+                if tls is not None:
+                    await tls.to_guest(content)
+                    break
                 await stream.write(content)
             stream.write_eof()
 
         async def relay_from_guest() -> None:
-            while content := await stream.read(CHUNK_BYTES):
-                await connection.write(content=content)
+            nonlocal tls
+            while tls is None:
+                content, confirmation = await self._network.tls_requests.read(stream, CHUNK_BYTES)
+                if content:
+                    await connection.write(content=content)
+                if confirmation:
+                    from wetware.services.tcp.tls_relay import TlsRelay  # loads OpenSSL
+
+                    tls = TlsRelay(stream, connection, self._network.tls_work)
+                    await tls.from_guest(confirmation)
+                elif not content:
+                    break
             await connection.end()
             self.all_sent = True
             if self.closed_by_guest:
@@ -195,8 +242,11 @@ class _GuestSocket:
             async with asyncio.TaskGroup() as both:
                 reading = both.create_task(relay_to_guest())
                 both.create_task(relay_from_guest())
-        except ExceptionGroup:  # the connection was lost, or its grant was revoked
+        except ExceptionGroup:  # the connection was lost, its grant was revoked, or TLS has failed
             stream.fail()
+        finally:
+            if tls is not None:
+                tls.close()
 
 
 class GuestNetwork:
@@ -213,6 +263,7 @@ class GuestNetwork:
         open: the number of connections that are opening, open or still sending.
         streams: the streams of the open connections.
         tls_requests: the requests for TLS that the sandbox has announced.
+        tls_work: runs and charges TLS for the process.
         on_traffic: called with the size of each transfer (`host/buffer_charge.py`).
     """
 
@@ -220,7 +271,7 @@ class GuestNetwork:
         "__weakref__",
         "_by_name",
         "_has_activity",
-        "_lacks_grant",
+        "_http_ports",
         "_lock",
         "_names",
         "_tcp",
@@ -232,6 +283,7 @@ class GuestNetwork:
         "open",
         "streams",
         "tls_requests",
+        "tls_work",
     )
 
     def __init__(
@@ -240,9 +292,10 @@ class GuestNetwork:
         self._usages = usages
         self.loop = asyncio.get_running_loop()
         self.http = None if http is None else Requester(hook_of(http))
-        self._lacks_grant: dict[tuple[str, int], bool] = {}
+        self._http_ports: dict[tuple[str, int], _HttpPort] = {}
         self.open = 0
         self.tls_requests = TlsRequests()
+        self.tls_work = TlsWork()
         self.streams: set[ChannelStream] = set()
         self.on_traffic: Callable[[int], None] | None = None
         self._tcp = None if tcp is None else Dialer(hook_of(tcp))
@@ -257,7 +310,7 @@ class GuestNetwork:
         network = GuestNetwork(self._tcp, self.http, usages)
         # A process may pass an address that it has looked up to another.
         network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
-        network._lacks_grant = self._lacks_grant
+        network._http_ports = self._http_ports
         network.tls_requests = self.tls_requests
         return network
 
@@ -327,7 +380,8 @@ class GuestNetwork:
 
     def held_bytes(self) -> int:
         """Estimate the memory that the sockets and the looked-up names keep alive."""
-        buffers = sum(stream.held_bytes for stream in self.streams) + self.tls_requests.held_bytes
+        buffers = sum(stream.held_bytes for stream in self.streams)
+        buffers += self.tls_requests.held_bytes + self.tls_work.held_bytes
         return buffers + self.open * _SOCKET_BYTES + len(self._names) * _HOST_NAME_BYTES
 
     def release_socket(self) -> None:
@@ -340,19 +394,28 @@ class GuestNetwork:
         for usage in self._usages:
             usage.requests += 1
 
-    async def lacks_loopback_grant(self, host: str, port: int) -> bool:
-        """Return whether the HTTP capability is known not to grant a port of a loopback address."""
+    async def schemes_with_secrets(self, host: str, port: int) -> tuple[str, ...]:
+        """Return the schemes for which the HTTP capability takes precedence over the TCP capability."""
+        if self.http is None or self._tcp is None:
+            return ()
+        return (await self.http_port(host, port)).schemes_with_secrets
+
+    async def http_port(self, host: str, port: int) -> _HttpPort:
+        """Query the HTTP capability about a host and port."""
         assert self.http is not None
         # Programs poll, and the leash of an older version counts each question as a call.
-        if (lacks := self._lacks_grant.get((host, port))) is None:
+        if (known := self._http_ports.get((host, port))) is None:
             try:
                 answer = await LoopbackGrants(hook_of(self.http)).grants_loopback(host=host, port=port)
-                lacks = not answer.granted
+                schemes = ("https",) * answer.https_secrets + ("http",) * answer.http_secrets
+                known = _HttpPort(not answer.granted, schemes)
+            except OverloadedError:  # cached, this would cost all later connections their secret headers
+                return _HttpPort()
             except WetwareError:  # an older or a custom capability, whose responses must tell
-                lacks = False
-            if len(self._lacks_grant) < _MAX_CACHED_LOOPBACK_PORTS:
-                self._lacks_grant[host, port] = lacks
-        return lacks
+                known = _HttpPort()
+            if len(self._http_ports) < _MAX_CACHED_PORTS:
+                self._http_ports[host, port] = known
+        return known
 
     async def dial(self, host: str, port: int) -> tuple[Connection | None, str]:
         """Open a TCP connection. Return `(connection, "")`, or `(None, WASI error code)` on failure.

@@ -1,22 +1,27 @@
-"""A replacement for the C layer of `ssl`: the host terminates TLS for the HTTP connections that it proxies.
+"""A replacement for the C layer of `ssl`: the node does TLS for a guest's connections (`tls_link.py`).
 
-A guest's sockets reach HTTP servers through a proxy in the host (`services/http/proxy.py`). Instead of a TLS
-handshake, this module sends a request to upgrade to TLS. The proxy agrees, and forwards the following
-plaintext requests over `https:`. So `http.client`, requests, httpx and aiohttp work unchanged. The host
-decides which certificates to trust. The constants are OpenSSL's.
+A context only collects settings. On a TCP grant, the node applies them. On an HTTP grant, its proxy sends the
+requests over `https:`, and the grant decides which certificates to trust. The constants are OpenSSL's.
 """
 
 from __future__ import annotations
 
+import binascii
+import contextlib
 import os
+import re
 import socket
 import weakref
 from typing import TYPE_CHECKING, Any, Final, Self
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.guest.runner.tls_link import TlsLink
 
-_UNSUPPORTED_MESSAGE = "a guest has no TLS of its own: the host provides it only for https:"
+_UNSUPPORTED_MESSAGE = (
+    "a guest can only be a TLS client, with certificates: for HTTPS, use --serve --tls-cert"
+)
 _WOULD_BLOCK_MESSAGE: Final = "the operation did not complete"
 
 _CONSTANTS_BY_PREFIX: Final = {
@@ -40,7 +45,15 @@ for _prefix, _values in _CONSTANTS_BY_PREFIX.items():  # `ssl` builds its enums 
     for _name, _, _value in (_each.partition("=") for _each in _values.split()):
         globals()[_prefix + _name] = int(_value)
 _TLS_CLIENT: Final = 16
+_TLS_SERVER: Final = 17
+_CERT_REQUIRED: Final = 2
+_NEVER_CHECK_SUBJECT: Final = 32
 _OP_ALL: Final = 2_147_483_728
+_VERSIONS: Final = {0x303: (1 << 27, (2, 5, _TLS_CLIENT)), 0x304: (1 << 29, (2, _TLS_CLIENT))}
+"""For TLS 1.2 and 1.3, the option that excludes it, and the protocols that include it."""
+_VERSION_ALIASES: Final = {-2: min(_VERSIONS), -1: max(_VERSIONS)}
+_SYSTEM_ROOTS: Final = re.compile(r"/etc/(ssl|pki/tls)/(cert\.pem|certs(/|/ca-(certificates|bundle)\.crt)?)")
+"""The usual places of a system's authorities. In a guest that lacks them, they stand for the node's."""
 
 HAS_SNI = HAS_ECDH = HAS_ALPN = HAS_TLSv1_2 = HAS_TLSv1_3 = True  # callers refuse a context without these
 HAS_NPN = HAS_SSLv2 = HAS_SSLv3 = HAS_TLSv1 = HAS_TLSv1_1 = HAS_TLS_UNIQUE = HAS_PSK = HAS_PHA = False
@@ -106,7 +119,31 @@ def _raise_unsupported(*_arguments: Any, **_options: Any) -> Any:
 
 
 def _ignore(*_arguments: Any, **_options: Any) -> None:
-    """Accept and ignore a call that only matters for real TLS."""
+    """Accept and ignore a call that makes no client stricter."""
+
+
+def _read_pem(path: str) -> bytes:
+    with open(path, "rb") as file:  # noqa: PTH123 - the path may be bytes
+        return _checked_pem(file.read())
+
+
+def _checked_pem(content: bytes) -> bytes:
+    if b"-----BEGIN " not in content:
+        raise SSLError(1, "no certificate or key was found: use the PEM format")
+    return content.removeprefix(b"\xef\xbb\xbf")  # a byte order mark would hide the first block
+
+
+def _der_to_pem(der: bytes) -> bytes:
+    """Convert a series of certificates. Each starts with a tag, the size of its length, and that length."""
+    blocks = []
+    while len(der) > 4 and der[0] == 0x30:
+        start = 2 + (der[1] & 0x7F)
+        end = start + int.from_bytes(der[2:start])
+        blocks.append(
+            b"-----BEGIN CERTIFICATE-----\n%s-----END CERTIFICATE-----\n" % binascii.b2a_base64(der[:end])
+        )
+        der = der[end:]
+    return b"".join(blocks)
 
 
 class MemoryBIO:
@@ -156,12 +193,21 @@ class _SSLContext:
     """The TLS settings. `ssl.SSLContext` inherits from this class, and keeps its settings in these slots."""
 
     __slots__ = (
-        *("_host_flags", "_msg_callback", "check_hostname", "keylog_filename", "maximum_version"),
+        *("_host_flags", "_msg_callback", "_check_hostname", "keylog_filename", "maximum_version"),
         *("minimum_version", "num_tickets", "options", "post_handshake_auth", "protocol", "security_level"),
-        *("sni_callback", "verify_flags", "verify_mode"),
+        *("sni_callback", "verify_flags", "_verify_mode", "_roots", "_loaded"),
     )
 
-    check_hostname: bool
+    _check_hostname: bool
+    _verify_mode: int
+    _host_flags: int
+    _roots: dict[bytes, None]  # without duplicates, because clients load their bundle for each connection
+    _loaded: dict[str, object]  # the settings that methods have made
+    minimum_version: int
+    maximum_version: int
+    options: int
+    protocol: int
+    verify_flags: int
 
     def __new__(cls, protocol: int, *_arguments: Any) -> Self:
         self = super().__new__(cls)
@@ -169,7 +215,9 @@ class _SSLContext:
         settings = {
             "_host_flags": 0,
             "_msg_callback": None,
-            "check_hostname": client,
+            "_check_hostname": client,
+            "_roots": {},
+            "_loaded": {"identity": b""},
             "keylog_filename": None,
             "maximum_version": -1,
             "minimum_version": 0x303,
@@ -180,19 +228,115 @@ class _SSLContext:
             "security_level": 2,
             "sni_callback": None,
             "verify_flags": 1 << 15,
-            "verify_mode": 2 if client else 0,
+            "_verify_mode": _CERT_REQUIRED if client else 0,
         }
         for name, value in settings.items():
             getattr(_SSLContext, name).__set__(self, value)
         return self
 
-    set_ciphers = set_default_verify_paths = load_verify_locations = load_dh_params = _ignore
-    set_ecdh_curve = _set_alpn_protocols = set_psk_client_callback = set_psk_server_callback = _ignore
-    load_cert_chain = _raise_unsupported
+    load_dh_params = set_psk_server_callback = _ignore
+    set_psk_client_callback = _raise_unsupported
+
+    @property
+    def check_hostname(self) -> bool:
+        """Whether the server must prove its name. Enabling it enables verification."""
+        return self._check_hostname
+
+    @check_hostname.setter
+    def check_hostname(self, value: bool) -> None:
+        self._check_hostname = bool(value)
+        if value and not self._verify_mode:
+            self._verify_mode = _CERT_REQUIRED
+
+    @property
+    def verify_mode(self) -> int:
+        """Whether the server's certificate is verified."""
+        return self._verify_mode
+
+    @verify_mode.setter
+    def verify_mode(self, value: int) -> None:
+        if value not in range(_CERT_REQUIRED + 1):
+            raise ValueError("invalid value for verify_mode")
+        if not value and self._check_hostname:
+            raise ValueError("Cannot set verify_mode to CERT_NONE when check_hostname is enabled.")
+        self._verify_mode = int(value)
+
+    def set_ciphers(self, ciphers: str) -> None:
+        """Restrict the ciphers of TLS 1.2."""
+        self._loaded["ciphers"] = ciphers
+
+    def set_ecdh_curve(self, name: str) -> None:
+        """Restrict the key exchange to one curve."""
+        self._loaded["curve"] = os.fsdecode(name)
+
+    def _set_alpn_protocols(self, packed: bytes) -> None:
+        self._loaded["alpn"] = packed.decode("latin-1")
+
+    def set_default_verify_paths(self) -> None:
+        """Trust the authorities that the guest's environment names, or else the node's."""
+        cafile, capath = (os.environ.get(name) or None for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
+        if cafile or capath:
+            with contextlib.suppress(OSError):  # as OpenSSL does; they are then not trusted
+                _SSLContext.load_verify_locations(self, cafile, capath)
+        else:
+            self._loaded["node_roots"] = True
+
+    def load_verify_locations(
+        self, cafile: str | None = None, capath: str | None = None, cadata: str | bytes | None = None
+    ) -> None:
+        """Trust the authorities in a file, in a folder with hashed names, or in PEM text or DER bytes."""
+        if cafile is None and capath is None and cadata is None:
+            raise TypeError("cafile, capath and cadata cannot be all omitted")
+        if cadata is not None:
+            pem = cadata.encode() if isinstance(cadata, str) else _der_to_pem(bytes(cadata))
+            self._roots[_checked_pem(pem)] = None
+        for path in filter(None, (cafile, capath)):
+            if _SYSTEM_ROOTS.fullmatch(os.fsdecode(path)) and not os.access(path, os.F_OK):
+                self._loaded["node_roots"] = True
+            elif path is cafile:
+                self._roots[_read_pem(path)] = None
+            elif os.access(path, os.F_OK):
+                for entry in list(os.scandir(os.fsdecode(path))):
+                    if re.fullmatch(r"[0-9a-f]{8}\.r?\d+", entry.name):  # OpenSSL trusts no other file
+                        self._roots[_read_pem(entry.path)] = None
+
+    def load_cert_chain(
+        self,
+        certfile: str,
+        keyfile: str | None = None,
+        password: str | bytes | Callable[[], str | bytes] | None = None,
+    ) -> None:
+        """Load a client's certificate and key. The node checks them during the handshake."""
+        if self.protocol == _TLS_SERVER:
+            _raise_unsupported()
+        identity = _read_pem(certfile)
+        if keyfile is not None:  # the node takes the first key, and all certificates
+            key = _read_pem(keyfile).replace(b"-----BEGIN CERTIFICATE-----", b"")
+            identity = key + b"\n" + identity
+        if callable(password):
+            password = password() if b"ENCRYPTED" in identity else None
+        secret = password.encode() if isinstance(password, str) else password or b""
+        self._loaded.update(identity=identity, password=secret.decode("latin-1"))
 
     def _node_settings(self) -> dict[str, object]:
-        """Return the settings that a new connection must meet."""
-        return {"check_hostname": self.check_hostname}
+        """Return the settings that a new connection must meet (`services/tcp/tls_settings.py`)."""
+        lowest, highest = (
+            _VERSION_ALIASES.get(each, each) for each in (self.minimum_version, self.maximum_version)
+        )
+        versions = [
+            version
+            for version, (excluded_by, protocols) in _VERSIONS.items()
+            if lowest <= version <= highest and self.protocol in protocols and not self.options & excluded_by
+        ]
+        return self._loaded | {
+            "roots": list(self._roots),
+            "check_hostname": self._check_hostname,
+            "checks_common_name": not self._host_flags & _NEVER_CHECK_SUBJECT,
+            "verify_mode": self._verify_mode,
+            "verify_flags": self.verify_flags,
+            "minimum_version": min(versions, default=0),
+            "maximum_version": max(versions, default=0),
+        }
 
     def _wrap_socket(
         self, sock: Any, server_side: bool, server_hostname: str | None = None, *, owner: Any, session: Any
@@ -251,8 +395,13 @@ class _SSLContext:
         return []
 
     def cert_store_stats(self) -> dict[str, int]:
-        """Return the statistics of an empty certificate store."""
-        return {"x509": 0, "crl": 0, "x509_ca": 0}
+        """Count the loaded certificates. A client that found none might also trust the default ones."""
+        count = sum(pem.count(b"CERTIFICATE-----") // 2 for pem in self._roots)
+        return {
+            "x509": count,
+            "crl": sum(pem.count(b"BEGIN X509 CRL") for pem in self._roots),
+            "x509_ca": count,
+        }
 
     def session_stats(self) -> dict[str, int]:
         """Return empty statistics."""

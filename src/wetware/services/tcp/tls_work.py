@@ -1,0 +1,112 @@
+"""Runs and charges the node's TLS work for one process.
+
+Invariants:
+
+1. Contexts and handshakes are computed in a thread, one at a time for each account.
+2. A context serves only this process, and is charged while the cache or a connection has it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+import weakref
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from wetware.base.steps import Place
+from wetware.base.uninterrupted import uninterrupted
+
+if TYPE_CHECKING:
+    import ssl
+    from collections.abc import Callable, Iterator
+
+    from wetware.services.tcp.tls_settings import TlsSettings
+
+__all__ = ["TlsWork"]
+
+_T = TypeVar("_T")
+
+MAX_CACHED_CONTEXTS: Final = 3
+
+
+class TlsWork:
+    """The TLS contexts and computations of one process. Use it only on the event loop.
+
+    Attributes:
+        account: the process's account.
+        on_cpu: called with the nanoseconds of each computation.
+        on_growth: called with the bytes that TLS has started to hold.
+    """
+
+    __slots__ = ("_cache", "_sizes", "account", "on_cpu", "on_growth")
+
+    def __init__(self) -> None:
+        self.account: str | None = None
+        self.on_cpu: Callable[[int], None] | None = None
+        self.on_growth: Callable[[int], None] | None = None
+        self._cache: dict[TlsSettings, ssl.SSLContext] = {}
+        self._sizes: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
+
+    @property
+    def held_bytes(self) -> int:
+        """The memory of the contexts and connections."""
+        return sum(self._sizes.values())
+
+    def hold(self, owner: object, size: int) -> None:
+        """Charge `size` bytes for as long as `owner` exists."""
+        self._sizes[owner] = size
+        if self.on_growth is not None:
+            self.on_growth(size)
+
+    async def context_for(self, settings: TlsSettings) -> ssl.SSLContext:
+        """Return a context with these settings. Raises `ValueError` or `OSError`."""
+        key = settings._replace(server_hostname="")
+        with contextlib.closing(Place(self)) as place:  # or each connection of a pool would create its own
+            await place.wait()
+            context = self._cache.pop(key, None)
+            if context is None:
+                context = await self.in_thread(key.create_context)
+        self._cache[key] = context
+        if len(self._cache) > MAX_CACHED_CONTEXTS:
+            del self._cache[next(iter(self._cache))]
+        self.hold(context, key.context_bytes)
+        return context
+
+    async def in_thread(self, compute: Callable[[], _T]) -> _T:
+        """Return the result of a slow computation."""
+        spent: list[int] = []
+
+        def timed() -> _T:
+            with _timing(spent.append):
+                return compute()
+
+        with contextlib.closing(Place((self.account, "tls"))) as place:
+            await place.wait()
+            try:
+                # Otherwise, a guest could occupy every thread for free by closing its sockets.
+                return await uninterrupted(asyncio.to_thread(timed))
+            finally:
+                self._charge(sum(spent))
+
+    def charging(self) -> contextlib.AbstractContextManager[None]:
+        """Charge the CPU time of a block, which must not wait."""
+        return _timing(self._charge)
+
+    def _charge(self, nanoseconds: int) -> None:
+        if self.on_cpu is not None:
+            self.on_cpu(nanoseconds)
+
+    def close(self) -> None:
+        """Drop the cached keys and the references to the process, which has ended."""
+        self._cache.clear()
+        self.on_cpu = self.on_growth = None
+
+
+@contextlib.contextmanager
+def _timing(report: Callable[[int], None]) -> Iterator[None]:
+    started = time.thread_time_ns()
+    try:
+        yield
+    finally:
+        report(time.thread_time_ns() - started)
