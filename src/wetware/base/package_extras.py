@@ -12,7 +12,7 @@ COMPRESSION: Final = "wetware-compression"
 """The package with the native modules behind `bz2` and `lzma`."""
 
 EXTRAS: Final = {
-    **dict.fromkeys(("lxml", "pandas", "regex", COMPRESSION), "data"),
+    **dict.fromkeys(("asyncpg", "lxml", "pandas", "regex", COMPRESSION), "data"),
     **dict.fromkeys(("kiwisolver", "matplotlib", "pillow"), "plots"),
     **dict.fromkeys(("scikit-learn", "scipy"), "science"),
 }

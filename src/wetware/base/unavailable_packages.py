@@ -11,7 +11,7 @@ _GROUPS: Final = {
     "duckdb": "sqlite3 (with pandas: to_sql, read_sql)",
     "polars": "pandas",
     "h5py": "numpy.savez or CSV",
-    "psycopg2 psycopg2-binary": "sqlite3",
+    "psycopg psycopg-binary psycopg-c psycopg2 psycopg2-binary": "pg8000 or asyncpg",
     "statsmodels": "scipy.stats or sklearn.linear_model",
     "xgboost lightgbm catboost": "sklearn.ensemble",
     "tensorflow torch": "sklearn.neural_network or numpy",
@@ -40,6 +40,7 @@ DISPENSABLE: Final = {
     "fastapi-cli": ("fastapi-cloud-cli",),
     "pdfminer-six": ("cryptography",),
     "pdfplumber": ("pypdfium2",),
+    "sqlalchemy": ("greenlet",),
     "uvicorn": ("httptools", "uvloop", "watchfiles"),
 }
 """The dependencies that pip leaves out: they need native code, and their package works without them."""

@@ -322,6 +322,8 @@ def _traceback_includes(error: BaseException, pattern: re.Pattern[str]) -> bool:
 
 # --- imports ---
 def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | None:
+    if isinstance(error, ImportError) and str(error).startswith("no pq wrapper available"):
+        return f"psycopg needs libpq, which a guest lacks; {ALTERNATIVES['psycopg']}"
     if not isinstance(error, ImportError) or not error.name:
         return None
     top = error.name.partition(".")[0]

@@ -247,9 +247,32 @@ def _without_cryptography() -> Iterator[None]:
             del sys.modules[name]
 
 
+@contextlib.contextmanager
+def _with_greenlet() -> Iterator[None]:
+    """Let SQLAlchemy import a substitute for greenlet, which would mislead other packages."""
+    from wetware.guest.runner import sqlalchemy_greenlet
+
+    sys.modules.setdefault("greenlet", sqlalchemy_greenlet)
+    try:
+        yield
+        # From 2.1 on, it imports greenlet on first use.
+        getattr(vars(sys.modules["sqlalchemy.util.concurrency"]).get("_concurrency_shim"), "greenlet", None)
+    finally:
+        if sys.modules["greenlet"] is sqlalchemy_greenlet:
+            del sys.modules["greenlet"]
+
+
+def _trust_node_roots(module: ModuleType) -> None:
+    """Make truststore use the default authorities. It would look for their files, and then trust none."""
+    vars(module)["_configure_context"] = lambda context: contextlib.nullcontext(
+        context.set_default_verify_paths()
+    )
+
+
 _IMPORT_CONTEXTS: Final[dict[str, Callable[[], contextlib.AbstractContextManager[object]]]] = {
     **trio_support.IMPORT_CONTEXTS,
     "pdfminer.pdfdocument": _without_cryptography,
+    "sqlalchemy.util.concurrency": _with_greenlet,
 }
 
 STANDARD_LIBRARY_PATCHES: Final = {
@@ -286,5 +309,6 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "rich.progress": _patch_thread_to_run_when_joined("_TrackThread"),
     "threadpoolctl": _disable_threadpoolctl_search,
     "tqdm.std": _disable_tqdm_monitor,
+    "truststore._openssl": _trust_node_roots,
 }
 """The patch for each module, by name."""
