@@ -44,7 +44,7 @@ jobs:
       - run: >-
           apt-get update && apt-get install -y --no-install-recommends
           binaryen chromium etcd-server iproute2 nftables prometheus redis-server
-          mmdebstrap qemu-user
+          mariadb-server-core mmdebstrap postgresql qemu-user
       - if: ${{ !contains(fromJSON('["examples", "cli", "node", "serving"]'), matrix.suite) }} # these packages conflict with the newer Rust below
         run: apt-get install -y --no-install-recommends cargo libstd-rust-dev-wasm32 lld
       - if: matrix.suite == 'node' || matrix.suite == 'serving' # Debian 12 has no Rust for components

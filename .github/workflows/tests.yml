@@ -88,7 +88,7 @@ jobs:
         with:
           go-version: stable
           cache: false
-      - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 nftables nginx redis-server
+      - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 nftables nginx postgresql redis-server
       - run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
       - run: python3 make.py integration
       - if: always()

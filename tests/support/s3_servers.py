@@ -135,7 +135,7 @@ async def fake_s3(monkeypatch):
 
 
 @contextlib.asynccontextmanager
-async def seaweedfs(folder):
+async def seaweedfs(folder, *options):
     """Run SeaweedFS with the bucket `blobs`, and yield its endpoint."""
     folder.mkdir()
     credentials = [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}]
@@ -155,6 +155,7 @@ async def seaweedfs(folder):
         *("-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock"),
         *("-filer.localSocket=filer.sock", "-master.volumeSizeLimitMB=256", "-volume.max=30"),
         "-volume.minFreeSpace=0",
+        *options,
         *(f"-{name}={port}" for name, port in ports.items()),
     )
     try:
