@@ -8,6 +8,7 @@ import runpy
 import socket
 import ssl
 import threading
+from codecs import BOM_UTF8
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -21,7 +22,8 @@ from stream_server import stream_server
 from web_server import WebServer
 
 from wetware import Http, leash
-from wetware.services.tcp import tls_relay, tls_settings, tls_work
+from wetware.services.http import proxy
+from wetware.services.tcp import guest_network, tls_relay, tls_settings, tls_work
 
 pytestmark = PYTHON_GUESTS
 
@@ -86,6 +88,9 @@ def ports(authority, tmp_path):
     authority.issue("locked", encryption=locked)
     authority.issue("traditional", encryption=locked, key_format=PrivateFormat.TraditionalOpenSSL)
     (tmp_path / "other.pem").write_bytes(Authority(tmp_path / "other").pem)
+    (tmp_path / "joined.pem").write_bytes(
+        BOM_UTF8 + Authority(tmp_path / "other").pem + BOM_UTF8 + authority.pem
+    )
     (tmp_path / "revoked.pem").write_bytes(authority.pem + authority.revocation_list(own))
     (tmp_path / "unrevoked.pem").write_bytes(authority.pem + authority.revocation_list())
     servers = {
@@ -131,6 +136,7 @@ async def test_tls_settings_have_the_same_effect_as_in_cpython(run_cases, ports,
     [
         ("asyncio.run(streams('injecting'))", "the peer has sent plain text"),
         ("talk(trusting(maximum_version=ssl.TLSVersion.TLSv1_1))", "allow TLS 1.2 or 1.3"),
+        ("talk(trusting(verify_mode=ssl.CERT_NONE))", "when check_hostname is enabled"),
         ("talk(trusting(verify_flags=0x80))", "use only members of ssl.VerifyFlags"),
         ("talk(after('load_cert_chain', 'traditional.pem', None, 'sésame'))", "openssl pkcs8 -topk8"),
         ("after('set_psk_client_callback', print)", "with certificates"),
@@ -182,6 +188,8 @@ async def test_nodes_authorities_count_only_if_the_program_loads_the_defaults(
     source = "[outcome(lambda: talk(trusting(name)))[0] for name in (None, 'other.pem', '/etc/ssl/cert.pem')]"
     assert (await run_cases(source)).value == ["accepted", "refused", "accepted"]
     assert (await run_cases(source, env={"SSL_CERT_FILE": "other.pem"})).value[0] == "refused"
+    env = {"SSL_CERT_FILE": "missing.pem", "SSL_CERT_DIR": "/etc/ssl/certs"}
+    assert (await run_cases(source, env=env)).value[0] == "accepted"
 
 
 @pytest.mark.parametrize("limit", ["cpu", "memory"])
@@ -224,6 +232,19 @@ async def test_subprocess_can_use_tls(run_cases, ports):
     assert result.stdout == "b'ping'\n", result.stderr
 
 
+@pytest.mark.slow
+async def test_tls_work_of_subprocesses_adds_up_in_their_sandbox(run_cases, ports, monkeypatch):
+    create, created = tls_settings.TlsSettings.create_context, []
+    monkeypatch.setattr(
+        tls_settings.TlsSettings, "create_context", lambda it: created.append(it) or create(it)
+    )
+    monkeypatch.setattr(tls_work, "time", SimpleNamespace(thread_time_ns=lambda: len(created) * 300 * 10**9))
+    child = f"from tls_cases import *; PORTS.update({ports}); talk(trusting(check_hostname=%s))"
+    source = f"import subprocess\nfor each in 0, 1: subprocess.run(['python', '-c', {child!r} % each])"
+    result = await run_cases(source, limits={"cpu": 500})
+    assert (result.reason.which, len(created)) == ("cpu", 2)
+
+
 GET = """
 import http.client, ssl
 context = ssl.create_default_context(cadata=ca)
@@ -257,22 +278,64 @@ async def test_with_both_grants_only_requests_with_secret_headers_use_the_proxy(
     assert result.value == ["no key", "no key", "secret", "secret", "no key"], result.stderr
 
 
-async def test_other_protocol_keeps_its_tcp_route_on_a_port_with_secret_headers(node):
-    async def echo(reader, writer):
-        writer.write(await reader.readline())
+@pytest.mark.parametrize(
+    ("greeting", "command"), [(b"", b"GET k\n"), (b"", b"PING"), (b"", b"SET k Hi\n"), (b"+", b"EHLO a\n")]
+)
+async def test_other_protocol_keeps_its_tcp_route_on_a_port_with_secret_headers(
+    node, monkeypatch, greeting, command
+):
+    monkeypatch.setattr(guest_network, "SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr(proxy, "REQUEST_LINE_SECONDS", 0.01)
 
-    source = r"""
+    async def echo(reader, writer):
+        writer.write(greeting)
+        writer.write(await reader.readexactly(len(command)))
+
+    source = f"""
 import socket
-with socket.create_connection(("a.test", 1)) as link:
-    link.send(b"GET k\n")
-    print(link.recv(9))
+link = socket.create_connection(("a.test", 1))
+replies = link.makefile("rb")
+greeting = replies.read({len(greeting)})
+link.send({command})
+greeting + replies.read({len(command)})
 """
     async with stream_server(echo) as port:
         place = f"a.test:1=127.0.0.1:{port}"
         result = await node.run(
             source, tcp=place, http=Http(place, secrets={"a.test:1": {"X-Key": "secret"}})
         )
-    assert result.stdout == "b'GET k\\n'\n"
+    assert result.value == greeting + command
+
+
+async def test_late_first_request_still_gets_its_secret_headers(node, sites, monkeypatch):
+    monkeypatch.setattr(guest_network, "SILENCE_SECONDS", 0)
+    dialled, received = asyncio.Event(), asyncio.Future()
+
+    async def listen(reader, _writer):
+        dialled.set()
+        received.set_result(await reader.read())
+
+    source = r"""
+import socket
+link = socket.create_connection(("api.site.test", 80))
+await dialled()
+link.sendall(b"GET / HTTP/1.0\r\n\r\n")
+link.makefile().read()
+"""
+    http = Http(*sites, secrets={"api.site.test": {"X-Key": "secret"}})
+    async with stream_server(listen) as port:
+        tcp = f"api.site.test:80=127.0.0.1:{port}"
+        result = await node.run(source, http=http, tcp=tcp, capabilities={"dialled": dialled.wait})
+        assert result.value.endswith("secret")
+        assert await received == b""
+
+
+async def test_https_works_on_a_node_that_knows_no_announcements(node, authority, sites, monkeypatch):
+    monkeypatch.setattr(guest_network, "CONFIRMS_TLS", "")
+    monkeypatch.setattr(guest_network.TlsRequests, "announce", lambda *_: False)
+    http = Http(*sites, tls=ssl.create_default_context(cafile=authority.path))
+    result = await node.run(GET + "get('a.site.test')", values={"ca": authority.pem.decode()}, http=http)
+    assert (result.value, result.stderr) == ("no key", "")
 
 
 async def test_upgrade_request_of_an_older_interpreter_still_gets_https(node, authority, sites):
@@ -307,11 +370,8 @@ WRAP = (
     ("source", "said"),
     [
         (WRAP % "A.site.test" + ".getpeercert()['subjectAltName'][0][1]", "a.site.test"),
-        (WRAP % "b.site.test", "SSLCertVerificationError: the HTTP grant verifies the name"),
         ("get('a.site.test', target='http://a.site.test/')", "cannot be sent unencrypted"),
         ("get('a.site.test', Upgrade='websocket')", "needs the grant `tcp`"),
-        ("context.minimum_version = ssl.TLSVersion.TLSv1_3; get('a.site.test')", "cannot require TLS 1.3"),
-        ("context.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF; get('a.site.test')", "cannot check revocation"),
         ("context.load_cert_chain('me.pem'); get('a.site.test')", "cannot send a client certificate"),
     ],
 )
@@ -319,3 +379,22 @@ async def test_proxy_promises_only_what_it_does(node, authority, sites, source, 
     files = {"me.pem": authority.issue("me").read_bytes()}
     result = await node.run(GET + source, values={"ca": authority.pem.decode()}, files=files, http=sites)
     assert said in (result.value or result.stderr.splitlines()[-1])
+
+
+@pytest.mark.parametrize(
+    ("source", "warning"),
+    [
+        (WRAP % "b.site.test", "cannot verify another name than 'a.site.test'"),
+        ("context.minimum_version = ssl.TLSVersion.TLSv1_3", "cannot require TLS 1.3"),
+        ("context.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF", "cannot check revocation"),
+        ("context.load_verify_locations('/only/on/the/host.pem')", ""),
+        ("context.verify_mode = ssl.CERT_NONE; context.check_hostname = False", ""),
+    ],
+)
+async def test_https_settings_of_earlier_programs_keep_working(node, authority, sites, source, warning):
+    http = Http(*sites, tls=ssl.create_default_context(cafile=authority.path))
+    source = f"{GET}{source}\nget('a.site.test') and get('a.site.test')"
+    result = await node.run(source, values={"ca": authority.pem.decode()}, http=http)
+    assert result.value == "no key", result.stderr
+    assert warning in result.stderr
+    assert result.stderr.count("RuntimeWarning") == bool(warning)

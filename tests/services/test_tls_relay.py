@@ -2,8 +2,10 @@
 
 import asyncio
 import base64
+import itertools
 import json
 import threading
+from types import SimpleNamespace
 
 import pytest
 from authority import Authority
@@ -29,7 +31,7 @@ class Chunks:
     def __init__(self, *chunks):
         self.chunks, self.written = [each for each in chunks if each], b""
 
-    async def read(self, limit):
+    async def read(self, limit, minimum=1):
         chunk = self.chunks.pop(0) if self.chunks else await asyncio.Future()
         self.unread(chunk[limit:])
         return chunk[:limit]
@@ -95,6 +97,7 @@ HOSTILE = {
     "huge number": (frames(verify_mode=1 << 99), "VerifyMode"),
     "old version": (frames(minimum_version=0x301), "allow TLS 1.2"),
     "no name": (frames(server_hostname=""), "requires server_hostname"),
+    "name to encode": (frames(server_hostname="é.test"), "not ASCII"),
     "many certificates": (frames(roots=CERTIFICATE * 1001), "1001 certificates"),
     "key as a root": (frames(roots=pem(b"PRIVATE KEY", b"x")), "0 certificates"),
     "huge key": (frames(identity=CERTIFICATE + pem(b"PRIVATE KEY", bytes(3000))), "too large"),
@@ -119,6 +122,14 @@ def test_costly_key_is_not_decrypted_under_any_label(tmp_path, monkeypatch, labe
     monkeypatch.setattr(tls_settings, "MAX_KEY_ITERATIONS", 100)
     with pytest.raises(ValueError, match="use PBKDF2"):
         TlsSettings(identity=identity.replace(b"ENCRYPTED ", label), password="sesame").create_context()
+
+
+@pytest.mark.parametrize("field", ["roots", "identity"])
+def test_parsing_of_costly_certificates_stops_early(tmp_path, monkeypatch, field):
+    content = Authority(tmp_path).issue("me").read_bytes() * 5 + CERTIFICATE  # the last one is invalid
+    monkeypatch.setattr(tls_settings, "time", SimpleNamespace(thread_time=itertools.count().__next__))
+    with pytest.raises(ValueError, match="load fewer"):
+        TlsSettings(**{field: content}).create_context()
 
 
 async def test_cancelled_tls_work_is_charged_and_delays_only_its_account():

@@ -33,7 +33,7 @@ def connect(context, server="echo", name="db.test", **options):
 def talk(*args, **options):
     with connect(*args, **options) as link:
         link.sendall(b"ping")
-        first = link.recv(4)
+        first = link.recv(1), link.pending(), link.recv(3)
         return (
             first,
             link.version(),
@@ -100,6 +100,7 @@ def from_der():
 
 ACCEPTED = {
     "own CA": lambda: talk(trusting()),
+    "joined files with byte order marks": lambda: talk(trusting("joined.pem")),
     "CAs as DER": lambda: talk(from_der()),
     "handshake at the first write": lambda: talk(trusting(), do_handshake_on_connect=False),
     "any name": lambda: talk(trusting(check_hostname=False), name="other.test"),
@@ -136,7 +137,6 @@ REFUSED = {
     "truncation": lambda: read_twice("truncating"),
     "plain text before the handshake": lambda: starttls("injecting"),
     "missing file": lambda: trusting("missing.pem"),
-    "contradiction": lambda: trusting(verify_mode=ssl.CERT_NONE),
 }
 
 

@@ -10,32 +10,29 @@ Invariants:
 from __future__ import annotations
 
 import _socket
+import ast
 import contextlib
 import ipaddress
 import json
 import os
 import ssl
+import warnings
 import weakref
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from wetware.base.tls_protocol import (
-    ANNOUNCEMENT_SUFFIX,
-    HEADER,
-    MAX_GUEST_FRAME_BYTES,
-    REQUEST,
-    WORD_LENGTH,
-    Frame,
-    frame,
-)
+from wetware.base import tls_protocol as protocol
+from wetware.base.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.guest.runner.stubs._ssl import _SSLContext
+    from wetware.guest.runner.stubs._ssl import MemoryBIO, _SSLContext
 
-__all__ = ["TlsLink"]
+__all__ = ["TlsLink", "node_denies"]
 
+_UPGRADE: Final = b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
+_WARNED: Final[dict[str | tuple[str, type[Warning], int], int]] = {}
 _UNCONFIRMED_MESSAGE: Final = (
     "the node has not confirmed TLS: the peer has sent plain text, or the connection does not use a grant"
 )
@@ -49,11 +46,12 @@ class _Stage(Enum):
     ESTABLISHED = auto()
 
 
-def _with_tuples(value: object) -> object:
-    """Restore the tuples that JSON has turned into lists."""
-    if isinstance(value, dict):
-        return {key: _with_tuples(each) for key, each in value.items()}
-    return tuple(map(_with_tuples, value)) if isinstance(value, list) else value
+def node_denies(name: str) -> bool | None:
+    """Look up a name of the protocol, and return whether the reply is no. Without a network, return None."""
+    try:  # not through `socket`, whose resolver a program may have replaced
+        return _socket.getaddrinfo(name.encode(), 1)[0][4][0] != protocol.YES_ADDRESS
+    except OSError:
+        return None
 
 
 def _alternative_name(host: str) -> tuple[str, str]:
@@ -73,6 +71,7 @@ class TlsLink:
         give: Writes to the node, and returns the number of bytes written.
         hostname: The server's host name.
         owner: The `ssl` object that wraps this one.
+        incoming: The buffer from which `take` reads, if any.
     """
 
     session = None
@@ -86,16 +85,19 @@ class TlsLink:
         give: Callable[[bytes | memoryview], int],
         hostname: str | None,
         owner: object,
+        *,
+        incoming: MemoryBIO | None = None,
     ) -> None:
         self.context = context
         self.server_hostname = hostname
         self._owner = weakref.ref(owner)  # weak, because the owner refers to this object
         self._take = take
         self._give = give
+        self._incoming = incoming
         # As in OpenSSL, later changes to the context cannot weaken this connection.
         self._settings = context._node_settings()  # noqa: SLF001 - hidden only from users of `ssl`
         self._stage = _Stage.NEW
-        self._failure: tuple[type[ssl.SSLError], int, str, dict[str, object]] | None = None
+        self._failure: tuple[str, str, int, dict[str, object]] | None = None
         self._awaited = b""  # the rest of the confirmation
         self._unsent = memoryview(b"")
         self._partial = b""  # the start of the next frame
@@ -105,11 +107,9 @@ class TlsLink:
         self._has_sent_close = False
         self._has_received_close = False
 
-    def _fail(
-        self, kind: type[ssl.SSLError], number: int, message: str, details: dict[str, object]
-    ) -> NoReturn:
-        self._failure = kind, number, message, details
-        error = kind(number, message)
+    def _fail(self, message: str, kind: str = "SSLError", number: int = 1, **details: object) -> NoReturn:
+        self._failure = message, kind, number, details
+        error = getattr(ssl, kind)(number, message)
         vars(error).update(details)
         try:
             raise error
@@ -133,14 +133,14 @@ class TlsLink:
     def do_handshake(self) -> None:
         """Have the node start TLS, unless it has done so."""
         if self._failure is not None:
-            self._fail(*self._failure)
+            self._fail(*self._failure[:3], **self._failure[3])
         if self._stage is _Stage.NEW:
             self._announce()
         while self._stage is _Stage.REQUESTED:
             self._flush()
             content = self._receive(len(self._awaited))
             if not self._awaited.startswith(content):
-                self._fail(ssl.SSLError, 1, _UNCONFIRMED_MESSAGE, {"reason": "WRONG_VERSION_NUMBER"})
+                self._fail(_UNCONFIRMED_MESSAGE, reason="WRONG_VERSION_NUMBER")
             self._awaited = self._awaited[len(content) :]
             if not self._awaited:
                 self._stage = _Stage.CONFIRMED
@@ -149,13 +149,16 @@ class TlsLink:
             self._next_frame()
 
     def _announce(self) -> None:
-        request, confirmation = (os.urandom(WORD_LENGTH // 2).hex() for _ in range(2))
-        try:  # not through `socket`, whose resolver a program may have replaced
-            _socket.getaddrinfo(f"{request}.{confirmation}{ANNOUNCEMENT_SUFFIX}".encode(), 1)
-        except OSError:
-            self._fail(ssl.SSLError, 1, _UNCONFIRMED_MESSAGE, {})
-        self._awaited = confirmation.encode()
-        self._unsent = memoryview(REQUEST % request.encode())
+        request, confirmation = (os.urandom(protocol.WORD_LENGTH // 2).hex() for _ in range(2))
+        if node_denies(protocol.CONFIRMS_TLS):  # a saved session has moved to a node of 0.3.0
+            self._awaited = protocol.UPGRADE_RESPONSE
+            self._unsent = memoryview(_UPGRADE)
+            self._partial = frame(Frame.PROXIED)  # its proxy sends no frame, and names no host
+        elif node_denies(f"{request}.{confirmation}{protocol.ANNOUNCEMENT_SUFFIX}") is None:
+            self._fail(_UNCONFIRMED_MESSAGE)
+        else:
+            self._awaited = confirmation.encode()
+            self._unsent = memoryview(protocol.REQUEST % request.encode())
         self._stage = _Stage.REQUESTED
 
     def _next_frame(self) -> None:
@@ -172,13 +175,13 @@ class TlsLink:
         elif kind == Frame.READY:
             self._send_settings()
         elif kind == Frame.ESTABLISHED:
-            self._facts = cast("dict[str, object]", _with_tuples(json.loads(content)))
+            self._facts = ast.literal_eval(content.decode())
             self._stage = _Stage.ESTABLISHED
         elif kind == Frame.CLOSE:
             self._has_received_close = True
         elif kind == Frame.ERROR:
             name, number, message, details = json.loads(content)
-            self._fail(getattr(ssl, name), number, message, details)
+            self._fail(message, name, number, **details)
 
     def _send_settings(self) -> None:
         settings = self._settings | {"server_hostname": self.server_hostname or ""}
@@ -190,30 +193,27 @@ class TlsLink:
         for kind, content in contents.items():
             if len(content) > MAX_GUEST_FRAME_BYTES[kind]:  # the node would only reset the connection
                 problem = f"the TLS context has {len(content)} bytes of {kind.name.lower()}"
-                self._fail(ssl.SSLError, 1, f"{problem}: use at most {MAX_GUEST_FRAME_BYTES[kind]}", {})
+                self._fail(f"{problem}: use at most {MAX_GUEST_FRAME_BYTES[kind]}")
         self._unsent = memoryview(b"".join(frame(*each) for each in contents.items()))
 
     def _accept_proxy(self, host: str) -> None:
-        """Continue through the HTTP proxy, unless the context requires more than the proxy does."""
+        """Continue through the HTTP proxy. Stricter settings only warn, because 0.3.0 has accepted them."""
         settings = self._settings
+        message = "an HTTP grant cannot {}: grant `tcp` instead"
+        if settings["identity"]:
+            self._fail(message.format("send a client certificate"))
+        # The proxy connects later, and sends a request only to a server that has proven this name.
         name = _alternative_name(host)
-        if settings["check_hostname"] and _alternative_name(self.server_hostname or host) != name:
-            problem = f"the HTTP grant verifies the name {host!r}, not {self.server_hostname!r}"
-            details = {"reason": "CERTIFICATE_VERIFY_FAILED", "verify_code": 62, "verify_message": problem}
-            self._fail(ssl.SSLCertVerificationError, 1, f"{problem}: grant `tcp` instead", details)
+        self._facts = {"certificate": {"subjectAltName": (name,)} if host else {}, "version": "TLSv1.2"}
+        self._stage = _Stage.PROXIED
+        is_other_name = host and _alternative_name(self.server_hostname or host) != name
         demands = {
-            "send a client certificate": settings["identity"],
+            f"verify another name than {host!r}": settings["check_hostname"] and is_other_name,
             "require TLS 1.3": settings["minimum_version"] == ssl.TLSVersion.TLSv1_3,
             "check revocation lists": cast("int", settings["verify_flags"]) & ssl.VERIFY_CRL_CHECK_CHAIN,
         }
-        for demand, is_made in demands.items():
-            if is_made:
-                self._fail(
-                    ssl.SSLError, 1, f"the HTTP grant for {host} cannot {demand}: grant `tcp` instead", {}
-                )
-        # The proxy connects later, and sends a request only to a server that has proven this name.
-        self._facts = {"certificate": {"subjectAltName": (name,)}, "version": "TLSv1.2"}
-        self._stage = _Stage.PROXIED
+        for demand in filter(demands.get, demands):
+            warnings.warn_explicit(message.format(demand), RuntimeWarning, "<ssl>", 0, registry=_WARNED)
 
     def read(self, size: int, buffer: bytearray | memoryview | None = None) -> bytes | int:
         """Read into `buffer` and return the byte count, or return the bytes if there is no buffer."""
@@ -269,8 +269,8 @@ class TlsLink:
         return len(content)
 
     def pending(self) -> int:
-        """Return the number of bytes that have been read ahead."""
-        return 0
+        """Return the number of bytes that are left of the current frame. The node sends each one whole."""
+        return min(self._unread_bytes, self._incoming.pending) if self._incoming else self._unread_bytes
 
     def shutdown(self) -> object:
         """End TLS, and return the socket."""
@@ -281,8 +281,7 @@ class TlsLink:
             self._flush()
             with contextlib.suppress(ssl.SSLEOFError):  # many servers just close
                 if self._read(1):
-                    details: dict[str, object] = {"reason": "APPLICATION_DATA_AFTER_CLOSE_NOTIFY"}
-                    self._fail(ssl.SSLError, 1, "application data after close notify", details)
+                    self._fail("data after close notify", reason="APPLICATION_DATA_AFTER_CLOSE_NOTIFY")
         owner = self._owner()
         return owner if isinstance(owner, _socket.socket) else None
 
@@ -290,9 +289,7 @@ class TlsLink:
         """Return what the node has verified of the server's certificate, or its bytes."""
         if not self._facts:
             raise ValueError("handshake not done yet")
-        if binary:
-            return bytes.fromhex(str(self._facts.get("der", ""))) or None
-        return self._facts["certificate"]
+        return self._facts.get("der" if binary else "certificate")
 
     def get_channel_binding(self, kind: str) -> NoReturn:
         """Refuse every kind, because `ssl.CHANNEL_BINDING_TYPES` lists none."""

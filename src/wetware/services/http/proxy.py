@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import h11
 
-from wetware.base.tls_protocol import REQUEST_METHOD, Frame, frame
+from wetware.base.tls_protocol import REQUEST_METHOD, UPGRADE_RESPONSE, Frame, frame
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
 from wetware.errors import WetwareError
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.services.tcp.channel_stream import ChannelStream
     from wetware.services.tcp.tls_requests import TlsRequests
 
-__all__ = ["first_scheme", "serve"]
+__all__ = ["serve", "starts_with_request"]
 
 _T = TypeVar("_T")
 
@@ -55,7 +55,8 @@ _CONNECT_TIMEOUT: Final = b"proxy-connect-timeout"
 """The header with the milliseconds that the node may take to connect."""
 _REQUEST_START: Final = re.compile(rb"[A-Z^]*+(\Z| \S*+(\Z| \Z| H))")
 _REQUEST_START_BYTES: Final = 1024
-_UPGRADE_RESPONSE: Final = b"HTTP/1.1 101 \r\nConnection: Upgrade\r\nUpgrade: TLS/1.3, HTTP/1.1\r\n\r\n"
+REQUEST_LINE_SECONDS: Final = 1.0
+"""How long the possible start of a request line waits for the rest, before it counts as another protocol."""
 _HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
     | {_CONNECT_TIMEOUT}
@@ -130,7 +131,6 @@ async def serve(
     host: str,
     port: int,
     on_request: Callable[[], None],
-    *,
     tls_requests: TlsRequests,
 ) -> None:
     """Serve the HTTP requests on one socket.
@@ -173,15 +173,17 @@ async def serve(
         await _send_error_and_close(guest, 502, f"invalid HTTP response: {error}")
 
 
-async def first_scheme(stream: ChannelStream) -> str:
-    """Return the scheme of a socket's first request, or "" if the proxy cannot serve it. Consumes nothing."""
+async def starts_with_request(stream: ChannelStream, schemes: tuple[str, ...]) -> bool:
+    """Return whether the proxy can serve a socket's first bytes with one of `schemes`. Consumes nothing."""
     parser = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
     seen = bytearray()
     request: object = h11.NEED_DATA
-    with suppress(h11.RemoteProtocolError):
+    with suppress(h11.RemoteProtocolError, TimeoutError):
         # h11 waits for an empty line, which another protocol may never send.
         while request is h11.NEED_DATA and _REQUEST_START.match(seen, 0, _REQUEST_START_BYTES):
-            content = await stream.read(CHUNK_BYTES)
+            is_doubtful = seen and b" HTTP/1." not in seen
+            async with asyncio.timeout(REQUEST_LINE_SECONDS if is_doubtful else None):
+                content = await stream.read(CHUNK_BYTES)
             seen += content
             stream.body_bytes = 2 * len(seen)
             parser.receive_data(content)
@@ -189,8 +191,8 @@ async def first_scheme(stream: ChannelStream) -> str:
     stream.body_bytes = 0
     stream.unread(bytes(seen))
     if not isinstance(request, h11.Request) or request.http_version > b"1.1" or _is_websocket(request):
-        return ""
-    return "https" if request.method == REQUEST_METHOD or _is_tls_upgrade(request) else "http"
+        return False
+    return ("https" if request.method == REQUEST_METHOD or _is_tls_upgrade(request) else "http") in schemes
 
 
 def _is_websocket(request: h11.Request) -> bool:
@@ -207,7 +209,7 @@ def _reply_to_tls_request(request: h11.Request, announced: TlsRequests, host: st
     """Return the reply that accepts a request for TLS, or b"" for any other request."""
     if request.method == REQUEST_METHOD and (confirmation := announced.confirm(request.target)):
         return confirmation + frame(Frame.PROXIED, host.encode())
-    return _UPGRADE_RESPONSE if _is_tls_upgrade(request) else b""
+    return UPGRADE_RESPONSE if _is_tls_upgrade(request) else b""
 
 
 def _refusal(request: h11.Request, scheme: str) -> str:

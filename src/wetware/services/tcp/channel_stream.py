@@ -63,9 +63,9 @@ class ChannelStream:
         self._ended = True
         self._readable.set()
 
-    async def read(self, limit: int) -> bytes:
-        """Return up to `limit` bytes written by the guest, or b"" at EOF."""
-        while not self._read_buffer:
+    async def read(self, limit: int, *, minimum: int = 1) -> bytes:
+        """Return between `minimum` and `limit` bytes written by the guest, or b"" at EOF."""
+        while len(self._read_buffer) < minimum:
             if self._ended:
                 return b""
             self._readable.clear()
@@ -77,15 +77,10 @@ class ChannelStream:
 
     async def read_exactly(self, size: int) -> bytes:
         """Return `size` bytes written by the guest. Raises `EOFError`."""
-        content = bytearray()
-        while len(content) < size:
-            more = await self.read(size - len(content))
-            if not more:
-                raise EOFError
-            if len(more) == size:  # saves two copies
-                return more
-            content += more
-        return bytes(content)
+        content = await self.read(size, minimum=size)
+        if len(content) < size:
+            raise EOFError
+        return content
 
     def unread(self, content: bytes) -> None:
         """Put back the bytes that were read last."""

@@ -26,6 +26,7 @@ from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.tls_protocol import CONFIRMS_TLS, RELAYS_TLS, YES_ADDRESS
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
 from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
@@ -61,6 +62,8 @@ _SOCKET_BYTES: Final = 32 << 10
 """The memory of a socket's tasks and objects, without its buffers."""
 CHUNK_BYTES: Final = 64 << 10
 ACCESS_DENIED_CODE: Final = "access-denied"
+SILENCE_SECONDS: Final = 0.5
+"""How long a guest is silent on a port with secret headers, before a server that may greet is dialled."""
 LINGER_SECONDS: Final = 30.0
 """How long to keep sending buffered data after a socket is closed."""
 
@@ -69,7 +72,7 @@ class _HttpPort(NamedTuple):
     """What the HTTP capability has reported about a host and port."""
 
     lacks_loopback_grant: bool = False
-    schemes_with_secrets: tuple[str, ...] = ()
+    secret_schemes: tuple[str, ...] = ()
 
 
 class _GuestSocket:
@@ -141,7 +144,7 @@ class _GuestSocket:
 
     async def run_connection(self, host: str, port: int, *, own_loopback: bool) -> None:
         network = self._network
-        if schemes := await network.schemes_with_secrets(host, port):
+        if network.tcp is not None and (schemes := (await network.http_port(host, port)).secret_schemes):
             await self._route_by_first_request(host, port, schemes)
             return
         connection, problem = await network.dial(host, port)
@@ -153,36 +156,33 @@ class _GuestSocket:
             self._finish_connecting(None, problem)
             return
         with self._open_stream() as stream:
-            await self._serve(stream, connection, host, port)
+            await (self._proxy(stream, host, port) if connection is None else self._relay(stream, connection))
 
     async def _route_by_first_request(self, host: str, port: int, proxied_schemes: tuple[str, ...]) -> None:
-        from wetware.services.http.proxy import first_scheme
+        from wetware.services.http.proxy import starts_with_request
 
         with self._open_stream() as stream:
-            connection = None
-            if await first_scheme(stream) not in proxied_schemes:
-                connection, problem = await self._network.dial(host, port)
-                if connection is None and problem != ACCESS_DENIED_CODE:
-                    stream.fail()
-                    return
-            await self._serve(stream, connection, host, port)
+            async with asyncio.TaskGroup() as tasks:
+                needs_proxy = tasks.create_task(starts_with_request(stream, proxied_schemes))
+                await asyncio.wait([needs_proxy], timeout=SILENCE_SECONDS)
+                problem = ""
+                if not (needs_proxy.done() and needs_proxy.result()):
+                    connection, problem = await self._network.dial(host, port)
+                    if connection is not None:
+                        await self._relay(stream, connection, needs_proxy)
+                    elif problem != ACCESS_DENIED_CODE:
+                        needs_proxy.cancel()
+                        stream.fail()
+            if not needs_proxy.cancelled() and (needs_proxy.result() or problem == ACCESS_DENIED_CODE):
+                await self._proxy(stream, host, port)
 
-    async def _serve(
-        self, stream: ChannelStream, connection: Connection | None, host: str, port: int
-    ) -> None:
-        """Relay the stream to the connection, or proxy it if there is none."""
+    async def _proxy(self, stream: ChannelStream, host: str, port: int) -> None:
+        from wetware.services.http.proxy import serve
+
         network = self._network
-        if connection is not None:
-            with connection:  # closes the connection on exit, even if references to it remain
-                await self._relay(stream, connection)
-        else:
-            from wetware.services.http.proxy import serve
-
-            assert network.http is not None, "the caller has checked"
-            self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
-            await serve(
-                stream, network.http, host, port, network.count_request, tls_requests=network.tls_requests
-            )
+        assert network.http is not None, "the caller has checked"
+        self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
+        await serve(stream, network.http, host, port, network.count_request, network.tls_requests)
 
     async def run_http_exchange(self) -> None:
         """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
@@ -208,8 +208,10 @@ class _GuestSocket:
             network.streams.discard(stream)
             stream.close()
 
-    async def _relay(self, stream: ChannelStream, connection: Connection) -> None:
-        """Relay bytes in both directions until both reach EOF."""
+    async def _relay(
+        self, stream: ChannelStream, connection: Connection, needs_proxy: asyncio.Task[bool] | None = None
+    ) -> None:
+        """Relay bytes in both directions until both reach EOF, or the first request needs the proxy."""
         tls: TlsRelay | None = None
 
         async def relay_to_guest() -> None:
@@ -222,6 +224,9 @@ class _GuestSocket:
 
         async def relay_from_guest() -> None:
             nonlocal tls
+            if needs_proxy is not None and await needs_proxy:
+                reading.cancel()
+                return
             while tls is None:
                 content, confirmation = await self._network.tls_requests.read(stream, CHUNK_BYTES)
                 if content:
@@ -239,9 +244,10 @@ class _GuestSocket:
                 reading.cancel()
 
         try:
-            async with asyncio.TaskGroup() as both:
-                reading = both.create_task(relay_to_guest())
-                both.create_task(relay_from_guest())
+            with connection:  # closes the connection on exit, even if references to it remain
+                async with asyncio.TaskGroup() as both:
+                    reading = both.create_task(relay_to_guest())
+                    both.create_task(relay_from_guest())
         except ExceptionGroup:  # the connection was lost, its grant was revoked, or TLS has failed
             stream.fail()
         finally:
@@ -258,7 +264,7 @@ class GuestNetwork:
         usages: the counters for the process's requests and bytes.
 
     Attributes:
-        http: the client of the session's HTTP capability; None without one.
+        http, tcp: the clients of the session's capabilities; None without them.
         loop: the event loop, which runs everything except the methods that the process calls.
         open: the number of connections that are opening, open or still sending.
         streams: the streams of the open connections.
@@ -274,7 +280,6 @@ class GuestNetwork:
         "_http_ports",
         "_lock",
         "_names",
-        "_tcp",
         "_usages",
         "_waker",
         "http",
@@ -282,6 +287,7 @@ class GuestNetwork:
         "on_traffic",
         "open",
         "streams",
+        "tcp",
         "tls_requests",
         "tls_work",
     )
@@ -298,7 +304,7 @@ class GuestNetwork:
         self.tls_work = TlsWork()
         self.streams: set[ChannelStream] = set()
         self.on_traffic: Callable[[int], None] | None = None
-        self._tcp = None if tcp is None else Dialer(hook_of(tcp))
+        self.tcp = None if tcp is None else Dialer(hook_of(tcp))
         self._lock = threading.Lock()
         self._names: list[str] = []
         self._by_name: dict[str, int] = {}
@@ -307,7 +313,7 @@ class GuestNetwork:
 
     def for_subprocess(self, usages: Sequence[Usage]) -> GuestNetwork:
         """Return a network with its own sockets, over the same capabilities and so the same leashes."""
-        network = GuestNetwork(self._tcp, self.http, usages)
+        network = GuestNetwork(self.tcp, self.http, usages)
         # A process may pass an address that it has looked up to another.
         network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
         network._http_ports = self._http_ports
@@ -316,8 +322,8 @@ class GuestNetwork:
 
     # --- from any thread
     def lookup(self, name: str) -> list[str]:
-        if self.tls_requests.announce(name):
-            return [str(PLACEHOLDER_NETWORK[0])]
+        if self.tls_requests.announce(name) or name == CONFIRMS_TLS or (name == RELAYS_TLS and self.tcp):
+            return [YES_ADDRESS]
         try:
             host = normalize_host(name)
         except WetwareError:
@@ -394,15 +400,10 @@ class GuestNetwork:
         for usage in self._usages:
             usage.requests += 1
 
-    async def schemes_with_secrets(self, host: str, port: int) -> tuple[str, ...]:
-        """Return the schemes for which the HTTP capability takes precedence over the TCP capability."""
-        if self.http is None or self._tcp is None:
-            return ()
-        return (await self.http_port(host, port)).schemes_with_secrets
-
     async def http_port(self, host: str, port: int) -> _HttpPort:
         """Query the HTTP capability about a host and port."""
-        assert self.http is not None
+        if self.http is None:
+            return _HttpPort()
         # Programs poll, and the leash of an older version counts each question as a call.
         if (known := self._http_ports.get((host, port))) is None:
             try:
@@ -422,10 +423,10 @@ class GuestNetwork:
 
         The code is `access-denied` if the capability is missing or refuses the connection.
         """
-        if self._tcp is None:
+        if self.tcp is None:
             return None, ACCESS_DENIED_CODE
         try:
-            return (await self._tcp.connect(host=host, port=port)).connection, ""
+            return (await self.tcp.connect(host=host, port=port)).connection, ""
         except DisconnectedError:
             return None, "connection-refused"
         except OverloadedError:

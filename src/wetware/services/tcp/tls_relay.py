@@ -129,12 +129,12 @@ class TlsRelay:
             return b""
         facts = {
             "certificate": tls.getpeercert(),
-            "der": (tls.getpeercert(binary_form=True) or b"").hex(),
+            "der": tls.getpeercert(binary_form=True),
             "version": tls.version(),
             "cipher": tls.cipher(),
             "alpn": tls.selected_alpn_protocol(),
         }
-        return json.dumps(facts).encode()
+        return ascii(facts).encode()
 
     async def _decrypt(self) -> bool:
         """Pass the complete records to the guest. Return False after the peer's `close_notify`."""

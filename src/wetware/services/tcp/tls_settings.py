@@ -3,8 +3,8 @@
 Invariants:
 
 1. A context has only the guest's own key, and no setting names a file of the node.
-2. OpenSSL gets only PEM blocks of the listed kinds. Their number, a key's size and the cost of decrypting it
-   are bounded, because OpenSSL cannot be interrupted.
+2. OpenSSL gets only PEM blocks of the listed kinds. The time to parse them, a key's size and the cost of
+   decrypting it are bounded, because OpenSSL cannot be interrupted.
 3. An unknown setting is refused.
 
 Tested in `tests/services/test_tls_relay.py`.
@@ -16,6 +16,7 @@ import base64
 import json
 import re
 import ssl
+import time
 from typing import Final, NamedTuple
 
 from wetware.base.scratch import scratch_path
@@ -24,6 +25,7 @@ from wetware.services.outbound.trusted_roots import load_node_roots
 __all__ = ["TlsSettings"]
 
 MAX_CERTIFICATES: Final = 1000
+MAX_PARSING_SECONDS: Final = 2.0
 MAX_KEY_BYTES: Final = 2600
 """The size of a key as DER: enough for RSA with 4,096 bits. The cost of signing grows with its cube."""
 MAX_KEY_ITERATIONS: Final = 1_000_000
@@ -89,6 +91,8 @@ class TlsSettings(NamedTuple):
             raise ValueError(f"verify_flags is {settings.verify_flags}: use only members of ssl.VerifyFlags")
         if settings.check_hostname and not settings.server_hostname:  # OpenSSL would check no name
             raise ValueError("check_hostname requires server_hostname")
+        if not settings.server_hostname.isascii():  # encoding it would block the event loop for seconds
+            raise ValueError("server_hostname is not ASCII: encode it with IDNA")
         return settings
 
     @property
@@ -113,15 +117,17 @@ class TlsSettings(NamedTuple):
         if self.curve:
             context.set_ecdh_curve(self.curve)
         if self.alpn:
-            context.set_alpn_protocols(_protocol_names(self.alpn))
+            context._set_alpn_protocols(self.alpn.encode("latin-1"))  # type: ignore[attr-defined]  # noqa: SLF001 - takes TLS's format
         if self.node_roots:
             load_node_roots(context)
-        with scratch_path() as path:  # `cadata` would hold the GIL, and skip revocation lists
-            if self.roots:
-                path.write_bytes(_certificates(self.roots))
-                context.load_verify_locations(path)
-            if self.identity:
-                path.write_bytes(_certificates(self.identity) + _key(self.identity))
+        if self.roots:
+            _load_certificates(context, self.roots)
+        if self.identity:
+            key = _key(self.identity)
+            # A trial, because `load_cert_chain` parses the whole chain in one call.
+            chain = _load_certificates(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), self.identity)
+            with scratch_path() as path:
+                path.write_bytes(key + chain)
                 try:  # with None as the password, OpenSSL would prompt on the node's terminal
                     context.load_cert_chain(path, password=self.password.encode("latin-1"))
                 except OSError as error:
@@ -130,19 +136,18 @@ class TlsSettings(NamedTuple):
         return context
 
 
-def _protocol_names(packed: str) -> list[str]:
-    names = []
-    while packed:
-        end = 1 + ord(packed[0])
-        names.append(packed[1:end])
-        packed = packed[end:]
-    return names
-
-
-def _certificates(pem: bytes) -> bytes:
+def _load_certificates(context: ssl.SSLContext, pem: bytes) -> bytes:
+    """Load certificates one at a time, and return them. One with a crafted curve takes half a second."""
     blocks = [found[0] + b"\n" for found in _CERTIFICATE.finditer(pem)]
     if not 0 < len(blocks) <= MAX_CERTIFICATES:
         raise ValueError(f"{len(blocks)} certificates were loaded: load 1 to {MAX_CERTIFICATES}, as PEM")
+    deadline = time.thread_time() + MAX_PARSING_SECONDS
+    with scratch_path() as path:  # `cadata` would hold the GIL, and skip revocation lists
+        for block in blocks:
+            path.write_bytes(block)
+            context.load_verify_locations(path)
+            if time.thread_time() > deadline:
+                raise ValueError(f"parsing the certificates takes over {MAX_PARSING_SECONDS:g} s: load fewer")
     return b"".join(blocks)
 
 

@@ -76,11 +76,7 @@ class TlsWork:
     async def in_thread(self, compute: Callable[[], _T]) -> _T:
         """Return the result of a slow computation."""
         spent: list[int] = []
-
-        def timed() -> _T:
-            with _timing(spent.append):
-                return compute()
-
+        timed = _timing(spent.append)(compute)
         with contextlib.closing(Place((self.account, "tls"))) as place:
             await place.wait()
             try:

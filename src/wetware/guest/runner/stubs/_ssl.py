@@ -14,6 +14,8 @@ import socket
 import weakref
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from wetware.base.tls_protocol import RELAYS_TLS
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -130,7 +132,7 @@ def _read_pem(path: str) -> bytes:
 def _checked_pem(content: bytes) -> bytes:
     if b"-----BEGIN " not in content:
         raise SSLError(1, "no certificate or key was found: use the PEM format")
-    return content.removeprefix(b"\xef\xbb\xbf")  # a byte order mark would hide the first block
+    return content.replace(b"\xef\xbb\xbf", b"")  # a byte order mark would hide the next block
 
 
 def _der_to_pem(der: bytes) -> bytes:
@@ -195,11 +197,11 @@ class _SSLContext:
     __slots__ = (
         *("_host_flags", "_msg_callback", "_check_hostname", "keylog_filename", "maximum_version"),
         *("minimum_version", "num_tickets", "options", "post_handshake_auth", "protocol", "security_level"),
-        *("sni_callback", "verify_flags", "_verify_mode", "_roots", "_loaded"),
+        *("sni_callback", "verify_flags", "verify_mode", "_roots", "_loaded"),
     )
 
     _check_hostname: bool
-    _verify_mode: int
+    verify_mode: int
     _host_flags: int
     _roots: dict[bytes, None]  # without duplicates, because clients load their bundle for each connection
     _loaded: dict[str, object]  # the settings that methods have made
@@ -228,7 +230,7 @@ class _SSLContext:
             "security_level": 2,
             "sni_callback": None,
             "verify_flags": 1 << 15,
-            "_verify_mode": _CERT_REQUIRED if client else 0,
+            "verify_mode": _CERT_REQUIRED if client else 0,
         }
         for name, value in settings.items():
             getattr(_SSLContext, name).__set__(self, value)
@@ -245,21 +247,8 @@ class _SSLContext:
     @check_hostname.setter
     def check_hostname(self, value: bool) -> None:
         self._check_hostname = bool(value)
-        if value and not self._verify_mode:
-            self._verify_mode = _CERT_REQUIRED
-
-    @property
-    def verify_mode(self) -> int:
-        """Whether the server's certificate is verified."""
-        return self._verify_mode
-
-    @verify_mode.setter
-    def verify_mode(self, value: int) -> None:
-        if value not in range(_CERT_REQUIRED + 1):
-            raise ValueError("invalid value for verify_mode")
-        if not value and self._check_hostname:
-            raise ValueError("Cannot set verify_mode to CERT_NONE when check_hostname is enabled.")
-        self._verify_mode = int(value)
+        if value and not self.verify_mode:
+            self.verify_mode = _CERT_REQUIRED
 
     def set_ciphers(self, ciphers: str) -> None:
         """Restrict the ciphers of TLS 1.2."""
@@ -274,17 +263,19 @@ class _SSLContext:
 
     def set_default_verify_paths(self) -> None:
         """Trust the authorities that the guest's environment names, or else the node's."""
-        cafile, capath = (os.environ.get(name) or None for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
-        if cafile or capath:
+        paths = {"cafile": os.environ.get("SSL_CERT_FILE"), "capath": os.environ.get("SSL_CERT_DIR")}
+        for kind in filter(paths.get, paths):
             with contextlib.suppress(OSError):  # as OpenSSL does; they are then not trusted
-                _SSLContext.load_verify_locations(self, cafile, capath)
-        else:
+                _SSLContext.load_verify_locations(self, **{kind: paths[kind]})
+        if not any(paths.values()):
             self._loaded["node_roots"] = True
 
     def load_verify_locations(
         self, cafile: str | None = None, capath: str | None = None, cadata: str | bytes | None = None
     ) -> None:
         """Trust the authorities in a file, in a folder with hashed names, or in PEM text or DER bytes."""
+        from wetware.guest.runner.tls_link import node_denies
+
         if cafile is None and capath is None and cadata is None:
             raise TypeError("cafile, capath and cadata cannot be all omitted")
         if cadata is not None:
@@ -294,7 +285,9 @@ class _SSLContext:
             if _SYSTEM_ROOTS.fullmatch(os.fsdecode(path)) and not os.access(path, os.F_OK):
                 self._loaded["node_roots"] = True
             elif path is cafile:
-                self._roots[_read_pem(path)] = None
+                # The HTTP proxy needs no file, and a program for 0.3.0 may name one that only the host has.
+                with contextlib.suppress(OSError) if node_denies(RELAYS_TLS) else contextlib.nullcontext():
+                    self._roots[_read_pem(path)] = None
             elif os.access(path, os.F_OK):
                 for entry in list(os.scandir(os.fsdecode(path))):
                     if re.fullmatch(r"[0-9a-f]{8}\.r?\d+", entry.name):  # OpenSSL trusts no other file
@@ -332,7 +325,7 @@ class _SSLContext:
             "roots": list(self._roots),
             "check_hostname": self._check_hostname,
             "checks_common_name": not self._host_flags & _NEVER_CHECK_SUBJECT,
-            "verify_mode": self._verify_mode,
+            "verify_mode": self.verify_mode,
             "verify_flags": self.verify_flags,
             "minimum_version": min(versions, default=0),
             "maximum_version": max(versions, default=0),
@@ -383,7 +376,7 @@ class _SSLContext:
                 raise SSLWantReadError(2, _WOULD_BLOCK_MESSAGE)
             return incoming.read(size)
 
-        return TlsLink(self, take, outgoing.write, server_hostname, owner)
+        return TlsLink(self, take, outgoing.write, server_hostname, owner, incoming=incoming)
 
     def get_ciphers(self) -> list[Any]:
         """Return an empty list of ciphers."""
@@ -397,11 +390,8 @@ class _SSLContext:
     def cert_store_stats(self) -> dict[str, int]:
         """Count the loaded certificates. A client that found none might also trust the default ones."""
         count = sum(pem.count(b"CERTIFICATE-----") // 2 for pem in self._roots)
-        return {
-            "x509": count,
-            "crl": sum(pem.count(b"BEGIN X509 CRL") for pem in self._roots),
-            "x509_ca": count,
-        }
+        lists = sum(pem.count(b"BEGIN X509 CRL") for pem in self._roots)
+        return {"x509": count, "crl": lists, "x509_ca": count}
 
     def session_stats(self) -> dict[str, int]:
         """Return empty statistics."""
