@@ -148,6 +148,14 @@ for _ in range(3):  # more than the pool has
     task.cancel()
     await asyncio.wait([task])
     assert task.cancelled()
+
+async def connect_and_query(number):
+    async with engine.connect() as connection:
+        return await connection.scalar(text(f"select {number}"))
+
+for each in query, connect_and_query:  # more than there can be threads
+    assert await asyncio.gather(*map(each, range(200))) == list(range(200))
+assert engine.pool.checkedout() == 0
 asyncio.get_running_loop().set_debug(True)  # the loop then checks which thread uses it
 assert await asyncio.gather(*map(query, range(10))) == list(range(10))
 await engine.dispose()
@@ -171,3 +179,13 @@ async def test_sqlalchemys_asyncio_layer_survives_cancellation(node, version):
 )
 async def test_hint_for_psycopg_names_the_drivers_that_work(node, module, packages):
     assert "use pg8000 or asyncpg" in (await node.run(f"import {module}", packages=packages)).stderr
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize(
+    ("package", "connect"), [("websockets", "connect"), ("aiohttp", "ClientSession().ws_connect")]
+)
+async def test_hint_for_a_websocket_on_an_http_grant_names_tcp(node, package, connect):
+    source = f"import {package}; await {package}.{connect}('wss://a.test/')"
+    result = await node.run(source, packages=[package], http="a.test=127.0.0.1:1")
+    assert "a WebSocket needs the grant `tcp`" in result.stderr

@@ -13,7 +13,6 @@ from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 
 from wetware.base.tls_protocol import HEADER, REQUEST, Frame, frame
 from wetware.services.tcp import tls_requests, tls_settings
-from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.services.tcp.tls_relay import TlsRelay
 from wetware.services.tcp.tls_requests import MAX_ANNOUNCEMENTS, TlsRequests
 from wetware.services.tcp.tls_settings import TlsSettings
@@ -26,12 +25,11 @@ class Chunks:
     """A guest's stream that returns these chunks, and then nothing."""
 
     body_bytes = 0
-    read_exactly = ChannelStream.read_exactly
 
     def __init__(self, *chunks):
         self.chunks, self.written = [each for each in chunks if each], b""
 
-    async def read(self, limit, minimum=1):
+    async def read(self, limit, exactly=False):
         chunk = self.chunks.pop(0) if self.chunks else await asyncio.Future()
         self.unread(chunk[limit:])
         return chunk[:limit]

@@ -444,6 +444,9 @@ def _parquet_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
+    is_websocket = type(error).__name__ in {"InvalidStatus", "WSServerHandshakeError"}  # websockets, aiohttp
+    if is_websocket and "proxy-status" in getattr(getattr(error, "response", error), "headers", ()):
+        return "a WebSocket needs the grant `tcp` (--connect HOST:PORT), and a host without secret headers"
     if isinstance(error, ConnectionRefusedError):  # the author may have meant the host's loopback
         addresses = (str(frame.f_locals.get("address")) for frame, _ in walk_tb(error.__traceback__))
         is_loopback = any(each.startswith(("('127.", "('localhost'", "('::1'")) for each in addresses)

@@ -7,6 +7,7 @@ import contextlib
 import contextvars
 import os
 import sys
+from functools import partial
 from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import find_spec
@@ -255,8 +256,10 @@ def _with_greenlet() -> Iterator[None]:
     sys.modules.setdefault("greenlet", sqlalchemy_greenlet)
     try:
         yield
+        names = vars(sys.modules["sqlalchemy.util.concurrency"])
+        names["greenlet_spawn"] = partial(sqlalchemy_greenlet.spawn_in_turn, names["greenlet_spawn"])
         # From 2.1 on, it imports greenlet on first use.
-        getattr(vars(sys.modules["sqlalchemy.util.concurrency"]).get("_concurrency_shim"), "greenlet", None)
+        getattr(names.get("_concurrency_shim"), "greenlet", None)
     finally:
         if sys.modules["greenlet"] is sqlalchemy_greenlet:
             del sys.modules["greenlet"]

@@ -12,15 +12,31 @@ import threading
 from queue import SimpleQueue
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Final, TypeAlias
+from weakref import WeakValueDictionary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
-__all__ = ["getcurrent", "greenlet"]
+__all__ = ["getcurrent", "greenlet", "spawn_in_turn"]
 
 _Outcome: TypeAlias = tuple[object, BaseException | None]
 _MAIN: Final = SimpleNamespace(gr_context=None)
 _running: Final = threading.local()
+_MAX_CONNECTING: Final = 32
+_turns: Final[WeakValueDictionary[object, asyncio.Semaphore]] = WeakValueDictionary()
+
+
+async def spawn_in_turn(spawn: Callable[..., Awaitable[object]], /, *args: object, **named: object) -> object:
+    """Call `greenlet_spawn`, but let few operations wait in threads for one engine's connections.
+
+    Otherwise, they would leave no thread for the operations that return a connection.
+    """
+    owner = getattr(args[0], "__self__", args[1] if args[1:] else None)  # `run_sync` passes its session
+    engine = getattr(owner, "bind", owner)
+    if not hasattr(engine, "pool") or getattr(getattr(owner, "_transaction", None), "_connections", None):
+        return await spawn(*args, **named)
+    async with _turns.setdefault((engine, asyncio.get_running_loop()), asyncio.Semaphore(_MAX_CONNECTING)):
+        return await spawn(*args, **named)
 
 
 def getcurrent() -> object:

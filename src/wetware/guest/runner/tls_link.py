@@ -107,7 +107,7 @@ class TlsLink:
         self._has_sent_close = False
         self._has_received_close = False
 
-    def _fail(self, message: str, kind: str = "SSLError", number: int = 1, **details: object) -> NoReturn:
+    def _fail(self, message: str, kind: str = "SSLError", number: int = 1, /, **details: object) -> NoReturn:
         self._failure = message, kind, number, details
         error = getattr(ssl, kind)(number, message)
         vars(error).update(details)
@@ -199,7 +199,7 @@ class TlsLink:
     def _accept_proxy(self, host: str) -> None:
         """Continue through the HTTP proxy. Stricter settings only warn, because 0.3.0 has accepted them."""
         settings = self._settings
-        message = "an HTTP grant cannot {}: grant `tcp` instead"
+        message = "an HTTP grant cannot {}: use `tcp`, and a host without secret headers"
         if settings["identity"]:
             self._fail(message.format("send a client certificate"))
         # The proxy connects later, and sends a request only to a server that has proven this name.

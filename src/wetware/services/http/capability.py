@@ -177,9 +177,8 @@ class RequesterServer(Requester_Server, LoopbackGrants_Server):
         def has_secrets(scheme: str) -> bool:
             name = f"[{route.host}]" if ":" in route.host else route.host
             try:
-                return bool(
-                    self._permission.secrets.headers_for(parse_url(f"{scheme}://{name}:{port}"), route)
-                )
+                url = parse_url(f"{scheme}://{name}:{port}")
+                return bool(self._permission.secrets.headers_for(url, route))
             except WetwareError:  # they must not be sent unencrypted
                 return False
 

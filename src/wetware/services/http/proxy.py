@@ -154,8 +154,9 @@ async def serve(
     scheme = "http"
     try:
         while isinstance(request := await guest.next_event(), h11.Request):
-            if reply := _reply_to_tls_request(request, tls_requests, host):
-                await guest.upgrade(reply)
+            word = tls_requests.confirm(request.target) if request.method == REQUEST_METHOD else b""
+            if word or _is_tls_upgrade(request):
+                await guest.upgrade(word + frame(Frame.PROXIED, host.encode()) if word else UPGRADE_RESPONSE)
                 scheme = "https"
                 continue
             if refusal := _refusal(request, scheme):
@@ -203,13 +204,6 @@ def _is_tls_upgrade(request: h11.Request) -> bool:
     return (request.method, request.target) == (b"OPTIONS", b"*") and any(
         name == b"upgrade" and value.startswith(b"TLS/") for name, value in request.headers
     )
-
-
-def _reply_to_tls_request(request: h11.Request, announced: TlsRequests, host: str) -> bytes:
-    """Return the reply that accepts a request for TLS, or b"" for any other request."""
-    if request.method == REQUEST_METHOD and (confirmation := announced.confirm(request.target)):
-        return confirmation + frame(Frame.PROXIED, host.encode())
-    return UPGRADE_RESPONSE if _is_tls_upgrade(request) else b""
 
 
 def _refusal(request: h11.Request, scheme: str) -> str:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["ChannelStream"]
+__all__ = ["ChannelStream", "ignore_amount"]
 
 
 class ChannelStream:
@@ -63,9 +63,11 @@ class ChannelStream:
         self._ended = True
         self._readable.set()
 
-    async def read(self, limit: int, *, minimum: int = 1) -> bytes:
-        """Return between `minimum` and `limit` bytes written by the guest, or b"" at EOF."""
-        while len(self._read_buffer) < minimum:
+    async def read(self, limit: int, *, exactly: bool = False) -> bytes:
+        """Return up to `limit` bytes written by the guest, or b"" at EOF. `exactly` raises `EOFError`."""
+        while len(self._read_buffer) < (limit if exactly else 1):
+            if self._ended and exactly:
+                raise EOFError
             if self._ended:
                 return b""
             self._readable.clear()
@@ -73,13 +75,6 @@ class ChannelStream:
             await self._readable.wait()
         content = bytes(memoryview(self._read_buffer)[:limit])
         del self._read_buffer[:limit]
-        return content
-
-    async def read_exactly(self, size: int) -> bytes:
-        """Return `size` bytes written by the guest. Raises `EOFError`."""
-        content = await self.read(size, minimum=size)
-        if len(content) < size:
-            raise EOFError
         return content
 
     def unread(self, content: bytes) -> None:
@@ -109,13 +104,13 @@ class ChannelStream:
         self._channel.close()
         self._read_buffer.clear()  # a guest's handle may keep this object, which is no longer charged
         self._wake_guest()
-        self._count_bytes = _ignore_byte_count
+        self._count_bytes = ignore_amount
         # The channel references this object, so the callback would keep the process's network alive.
         self._wake_guest = _do_nothing
 
 
-def _ignore_byte_count(_size: int) -> None:
-    """Do nothing. Replaces `count_bytes` once the stream is closed."""
+def ignore_amount(_size: int) -> None:
+    """Do nothing. Replaces a callback that counts, once its owner is closed."""
 
 
 def _do_nothing() -> None:

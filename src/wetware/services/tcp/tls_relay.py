@@ -85,11 +85,11 @@ class TlsRelay:
         self._started.set()
 
     async def _read_frame(self, *expected: Frame) -> bytes:
-        kind, size = HEADER.unpack(await self._stream.read_exactly(HEADER.size))
+        kind, size = HEADER.unpack(await self._stream.read(HEADER.size, exactly=True))
         if kind not in expected or size > MAX_GUEST_FRAME_BYTES[kind]:
             raise ValueError("plain text cannot be sent once TLS has started: open a new connection")
         self._stream.body_bytes = size + (0 if self._started.is_set() else self._stream.body_bytes)
-        return await self._stream.read_exactly(size)
+        return await self._stream.read(size, exactly=True)
 
     async def to_guest(self, content: bytes) -> None:
         """Finish the handshake and decrypt until the peer's end. `content` is the peer's first chunk."""
@@ -122,17 +122,16 @@ class TlsRelay:
 
     def _handshake_step(self) -> bytes:
         """Return the facts of the finished handshake, or b"" if the peer must send more."""
-        tls = self._tls
         try:
-            tls.do_handshake()
+            self._tls.do_handshake()
         except ssl.SSLWantReadError:
             return b""
         facts = {
-            "certificate": tls.getpeercert(),
-            "der": tls.getpeercert(binary_form=True),
-            "version": tls.version(),
-            "cipher": tls.cipher(),
-            "alpn": tls.selected_alpn_protocol(),
+            "certificate": self._tls.getpeercert(),
+            "der": self._tls.getpeercert(binary_form=True),
+            "version": self._tls.version(),
+            "cipher": self._tls.cipher(),
+            "alpn": self._tls.selected_alpn_protocol(),
         }
         return ascii(facts).encode()
 

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.steps import Place
 from wetware.base.uninterrupted import uninterrupted
+from wetware.services.tcp.channel_stream import ignore_amount
 
 if TYPE_CHECKING:
     import ssl
@@ -43,8 +44,8 @@ class TlsWork:
 
     def __init__(self) -> None:
         self.account: str | None = None
-        self.on_cpu: Callable[[int], None] | None = None
-        self.on_growth: Callable[[int], None] | None = None
+        self.on_cpu: Callable[[int], None] = ignore_amount
+        self.on_growth: Callable[[int], None] = ignore_amount
         self._cache: dict[TlsSettings, ssl.SSLContext] = {}
         self._sizes: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
 
@@ -56,8 +57,7 @@ class TlsWork:
     def hold(self, owner: object, size: int) -> None:
         """Charge `size` bytes for as long as `owner` exists."""
         self._sizes[owner] = size
-        if self.on_growth is not None:
-            self.on_growth(size)
+        self.on_growth(size)
 
     async def context_for(self, settings: TlsSettings) -> ssl.SSLContext:
         """Return a context with these settings. Raises `ValueError` or `OSError`."""
@@ -83,20 +83,16 @@ class TlsWork:
                 # Otherwise, a guest could occupy every thread for free by closing its sockets.
                 return await uninterrupted(asyncio.to_thread(timed))
             finally:
-                self._charge(sum(spent))
+                self.on_cpu(sum(spent))
 
     def charging(self) -> contextlib.AbstractContextManager[None]:
         """Charge the CPU time of a block, which must not wait."""
-        return _timing(self._charge)
-
-    def _charge(self, nanoseconds: int) -> None:
-        if self.on_cpu is not None:
-            self.on_cpu(nanoseconds)
+        return _timing(self.on_cpu)
 
     def close(self) -> None:
         """Drop the cached keys and the references to the process, which has ended."""
         self._cache.clear()
-        self.on_cpu = self.on_growth = None
+        self.on_cpu = self.on_growth = ignore_amount
 
 
 @contextlib.contextmanager
