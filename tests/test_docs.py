@@ -186,11 +186,12 @@ def test_quickstart_examples_run_in_one_session(shell):
 
 
 def test_api_reference_lists_every_public_name():
-    import wetware
+    import wetware.errors
 
     listed = set(re.findall(r":: wetware\.(\w+)$", page("reference/api.md"), re.MULTILINE))
     # `call_number` and `Roaming` are former names, and the reference includes all of `wetware.errors`.
-    assert set(wetware.__all__) - listed == {"__version__", "call_number", "Roaming", "WetwareError"}
+    listed |= {name for name, value in vars(wetware.errors).items() if isinstance(value, type)}
+    assert set(wetware.__all__) - listed == {"__version__", "call_number", "Roaming"}
 
 
 def test_policy_reference_lists_every_core_grant_and_limit():
