@@ -172,7 +172,8 @@ async def test_incomplete_reply_to_the_end_of_jobs_does_not_stop_the_watch():
     job = "import os, time\nwhile not os.path.exists('go'): time.sleep(0.05)\n" + SPIN
     async with Node() as node, node.interpreter(step_limits={"deadline": 1}) as python:
         await python.run(f"import os, subprocess; subprocess.Popen(['python', '-c', {job!r}])", timeout=900)
-        await python.run(f"os.kill = lambda *_: exec({incomplete!r})", timeout=900)
+        await python.run("from wetware.guest.processes import signals", timeout=900)
+        await python.run(f"signals.kill = lambda *_: exec({incomplete!r})", timeout=900)
         await python.files.write("go", "")
         await until(lambda: python.ended)
         assert python.ended.which == "cpu"
