@@ -101,7 +101,7 @@ async def test_interrupt_kills_only_what_its_snippet_started(session, monkeypatc
     limit = asyncio.timeout(None)  # it expires once the child has started
     source = "later = start('time.sleep(999)'); print(flush=True); later.wait()"
     with monkeypatch.context() as patch:
-        patch.setattr(session, "_time_limit", lambda _: limit)
+        patch.setattr("wetware.sandbox.step_meter.StepMeter.time_limit", lambda *_: limit)
         result = await session.run(source, on_output=lambda _: limit.expired() or limit.reschedule(0))
     assert result.reason.which == "deadline"
     assert await value_of(session, "[later.wait(), earlier.poll()]") == [-9, None]

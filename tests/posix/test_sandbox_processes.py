@@ -111,8 +111,8 @@ async def test_step_limit_covers_subprocesses_also_between_steps(node, isolation
         result = await session.run("subprocess.run([sys.executable, '-c', 'while True: pass'])")
         assert result.reason.which == "cpu"
         assert (await session.run("child = start('while True: pass')")).ok
-        await until(lambda: not session.alive)
-        assert session.ended.which == "cpu"
+        await until(lambda: "CPU time between steps" in session.notice)
+        assert (await session.run("child.wait()")).value == -9
 
 
 async def test_running_subprocess_prevents_saving(node, isolation):
