@@ -6,6 +6,7 @@ from spawn_paths import PATHS, spawn_paths, toml
 from wetware import Limits, WetwareError
 from wetware.base.limit_table import DEFAULTS, LIMITS
 from wetware.sandbox.session.launcher import Launcher
+from wetware.sandbox.step_meter import StepMeter
 from wetware.tokens import session as token_session
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_timers")]
@@ -31,6 +32,13 @@ async def enforced(path, tmp_path, monkeypatch):
         sessions.append(running.steps.meter)
         return running, start
 
+    def limits_from(self, start, choose=Launcher._limits_from):
+        # With limits of 0, the launch fails, and the latest meter would be that of an earlier session.
+        limits = choose(self, start)
+        sessions.append(StepMeter(None, Limits(), max_output=limits.output))
+        return limits
+
+    monkeypatch.setattr(Launcher, "_limits_from", limits_from)
     monkeypatch.setattr(Launcher, "launch", launch)
     monkeypatch.setattr("wetware.sandbox.run._with_extra_output_for_reply", lambda limits: limits)
     timeouts, run_on_clock = [], token_session.run_on_clock

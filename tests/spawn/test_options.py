@@ -19,6 +19,7 @@ from wetware.errors import WetwareError
 from wetware.guest.session import ChildSpec
 from wetware.host.spawn_plan import NodeSpawnSpec
 from wetware.sandbox import interpreter, packages, run
+from wetware.sandbox.session import launcher
 from wetware.services.volumes import VolumeServer
 from wetware.spawn.arguments import OPTIONS, check_values
 from wetware.tokens.templates import TEMPLATE_KEYS
@@ -194,10 +195,10 @@ def seen(monkeypatch):
         return run.SNIPPET_RUNNER_PROGRAM
 
     monkeypatch.setattr(packages, "program_with_packages", plain_program)
-    for module, name in (run, "initial_request"), (interpreter, "initial_request"), (run, "ActiveRun"):
+    for module, name in (run, "initial_request"), (launcher, "initial_request"), (run, "ActiveRun"):
         spy(module, name)
     spy(run, "CallPlace")
-    spy(interpreter, "CallPlace")
+    spy(launcher, "CallPlace")
     spy(RemoteProcess, "link")
     spy(names, "NamedObject")
     return calls
