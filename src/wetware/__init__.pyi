@@ -18,6 +18,7 @@ from wetware.errors import (
     LocalError,
     RemoteError,
     SandboxBusyError,
+    TypedValueError,
     WetwareError,
 )
 from wetware.host.extension import Extension
@@ -46,7 +47,7 @@ from wetware.services.channels import Channel
 from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 from wetware.serving.settings import Serve
-from wetware.spawn.exports import Exports
+from wetware.spawn.exports import Exports, TypedClient
 from wetware.spawn.host_objects import call_number, exported, idempotency_key
 from wetware.spawn.spec import SpawnSpec
 from wetware.spawn.usage import Usage
@@ -105,6 +106,8 @@ __all__ = [
     "Store",
     "Supervisor",
     "Tcp",
+    "TypedClient",
+    "TypedValueError",
     "UnreadableError",
     "Usage",
     "WetwareError",

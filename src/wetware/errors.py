@@ -32,6 +32,7 @@ __all__ = [
     "OutcomeUnknownError",
     "RemoteError",
     "SandboxBusyError",
+    "TypedValueError",
     "WetwareError",
 ]
 
@@ -70,6 +71,10 @@ class NotRunnableError(LocalError):
         more = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
         super().__init__(f"{problems[0]}{more}")
         self.problems = problems
+
+
+class TypedValueError(LocalError, ValueError):
+    """A value cannot be sent or received with its type."""
 
 
 class RemoteError(WetwareError):

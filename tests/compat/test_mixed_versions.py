@@ -26,7 +26,7 @@ from versions import (
 )
 from waiting import block_until
 
-from wetware import Node
+from wetware import AsyncSandbox, Node
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
 from wetware.base import plain_data
@@ -264,3 +264,22 @@ async def test_outdated_node_gets_no_peering_and_creates_no_store(version, tmp_p
                 health = ClusterHealth(Fleet(client, [], 60.0))
                 await health.refresh()
                 assert REMEDIES in (await CLUSTER_CHECKS["node versions"](health))[2]
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_node_of_0_3_refuses_typed_values(tmp_path):
+    env = environment(checkout_or_skip(12), tmp_path)
+    ww(environment(ROOT, tmp_path), "whoami", "--id")
+    with NodeProcess(env, *LOOPBACK, "--data", tmp_path / "old") as old:
+        async with client_of(old, tmp_path) as client:
+            results = [await (await client.reached()).run("print('ran')", typed=True)]
+            for options in ({}, {"template": ""}):
+                async with AsyncSandbox(cluster=client, typed=True, **options) as box:
+                    results.append(await box.run("print('ran')"))
+            for result in results:
+                assert (result.ok, result.stdout) == (False, "")
+                assert "needs an interpreter of wetware 0.4" in result.stderr
+            with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
+                await (await client.jobs("queue")).use("item", typed=True, where=["host=*"])
+            with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
+                await client.functions.start("def f(): return 2", typed=True)

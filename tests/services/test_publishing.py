@@ -6,7 +6,7 @@ import pytest
 from pubsub_nodes import WAIT_SECONDS, PubSubNetwork
 from waiting import until
 
-from wetware.errors import RemoteError
+from wetware.errors import LocalError, RemoteError
 from wetware.services.pubsub import capabilities, receiver
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import MAX_BATCH_MESSAGES
@@ -32,6 +32,20 @@ async def test_order_is_kept_across_handles_of_a_topic():
             for number in range(50):
                 await handles[number % 2].publish(b"%d" % number)
             assert await contents(messages, 50) == [b"%d" % number for number in range(50)]
+
+
+async def test_message_that_is_not_bytes_is_refused_and_costs_no_other():
+    async with PubSubNetwork(1) as (node,):
+        for topic in (await join(node.router(), "news"), await node.topic()):
+            async with (await node.topic()).subscribe() as messages:
+                buffer = bytearray(b"kept")
+                await topic.publish(buffer)
+                buffer.clear()
+                for wrong in ("text", [1], 5, None):
+                    with pytest.raises(LocalError, match="must be bytes"):
+                        await topic.publish(b"with it", wrong)
+                await topic.publish(b"last")
+                assert await contents(messages, 2) == [b"kept", b"last"]
 
 
 async def test_publishes_are_batched_per_loop_iteration(monkeypatch):

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import mimetypes
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import islice
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Final
@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.snippet_request import MAX_VALUE_BYTES
 from wetware.base.units import format_size
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import plain_field
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -117,18 +119,19 @@ def as_shown(result: Result) -> Result:
         return result
     note = f"ww: a value above {format_size(MAX_VALUE_BYTES)} is not shown in full: write it to a file\n"
     reason = Exited(int(result.error is not None))
-    return replace(result, reason=reason, stderr_bytes=result.stderr_bytes + note.encode())
+    return replaced(result, reason=reason, stderr_bytes=result.stderr_bytes + note.encode())
 
 
 def format_value(result: Result) -> str:
     """Return the value of a result as text, which is empty if there is none."""
-    if result.value is None or result.value_repr:
+    value = plain_field(result)
+    if value is None or result.value_repr:
         return encodable(result.value_repr)
     try:
-        return repr(result.value)
+        return repr(value)
     except (ValueError, RecursionError):
         try:
-            return repr(printable(result.value))
+            return repr(printable(value))
         except ValueError:  # the program has lowered `sys.set_int_max_str_digits`
             return "<value with an integer too long to print>"
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack, cast
 
@@ -35,6 +35,7 @@ from wetware.sandbox.core.losses import Kept, Loss, LossKind
 from wetware.sandbox.interpreter_spec import check_session_arguments
 from wetware.sandbox.old_guests import install_ahead_source
 from wetware.sandbox.replies import Snippet
+from wetware.sandbox.result import replaced
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.wasm.limits import Limits
 
@@ -95,7 +96,7 @@ def _with_last_line(result: Result, line: str) -> Result:
     if not line:
         return result
     lines = filter(None, (result.stderr_bytes.rstrip(), encodable(line).encode()))
-    return replace(result, stderr_bytes=b"\n".join(lines))
+    return replaced(result, stderr_bytes=b"\n".join(lines))
 
 
 class AsyncSession:
@@ -116,6 +117,10 @@ class AsyncSession:
         **spec: Unpack[SessionSpec],
     ) -> None:
         check_session_arguments(spec, SessionSpec, "a session")
+        if spec.get("typed"):
+            raise LocalError(
+                "an agent's session does not support `typed`: use a `Sandbox` with `capabilities`"
+            )
         spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))
@@ -205,7 +210,7 @@ class AsyncSession:
                     return installed
                 refusals = installed.stderr_bytes
             result = await python.commands.run(command, **given)
-            return replace(result, stderr_bytes=refusals + result.stderr_bytes)
+            return replaced(result, stderr_bytes=refusals + result.stderr_bytes)
 
         return await self._in_turn(partial(self._run, step))
 
@@ -262,7 +267,7 @@ class AsyncSession:
         self._setup_failure = ""
         python.life.acknowledge(losses)  # only now: a cancelled call reports nothing
         return Step(
-            replace(result, losses=tuple(losses)) if losses else result, ended, encodable(" ".join(notices))
+            replaced(result, losses=tuple(losses)) if losses else result, ended, encodable(" ".join(notices))
         )
 
     async def _interpreter(self) -> Interpreter:

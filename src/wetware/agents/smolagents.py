@@ -25,6 +25,7 @@ from wetware.agents.answers import (
 )
 from wetware.agents.frameworks import requires_extra
 from wetware.agents.session import Session
+from wetware.sandbox.result_values import plain_field
 
 with requires_extra("smolagents"):
     from smolagents.local_python_executor import (  # type: ignore[import-untyped]  # it has no types
@@ -131,7 +132,7 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # untyped base cla
             return CodeOutput(output=printable(self._answers[0]), logs=logs, is_final_answer=True)
         if not result.ok:
             raise InterpreterError(failure)
-        output = value or None if result.value is None else printable(result.value)
+        output = value or None if plain_field(result) is None else printable(plain_field(result))
         if result.value_repr and isinstance(output, list | dict):
             output = (_ShownList if isinstance(output, list) else _ShownDict)(output)
             output.text = value

@@ -17,6 +17,7 @@ from wetware.base.declared_fields import (
     mentions,
     written_hints,
 )
+from wetware.spawn.decorated import open_signature
 from wetware.spawn.typed import (
     ConstraintError,
     annotated_function,
@@ -200,7 +201,7 @@ def _declaration_of(tool: Any) -> tuple[object, inspect.Signature]:
         signature = inspect.signature(inner.forward)
         parameters = [each for each in signature.parameters.values() if each.name != "self"]
         return inner.forward, signature.replace(parameters=parameters)
-    return inner if inspect.isroutine(inner) else type(inner).__call__, inspect.signature(tool)
+    return inner if inspect.isroutine(inner) else type(inner).__call__, open_signature(tool)
 
 
 def _format_hint(hint: object) -> object:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.typed_values.envelope import Typed
     from wetware.sandbox.call_places import CallIn
     from wetware.sandbox.files import Files
     from wetware.sandbox.result import Result
@@ -85,7 +86,7 @@ def _check_options(options: SandboxOptions) -> None:
         if name != "template" and not options.get(name):
             raise LocalError(f"the sandbox's {name} is empty: give it one, or leave the option out")
     for own, others in ("id", {"cluster"}), ("template", {"cluster", "name", "env"}):
-        if own in given and (refused := ", ".join(sorted(given - others - {own}))):
+        if own in given and (refused := ", ".join(sorted(given - others - {own, "typed"}))):
             raise LocalError(
                 f"a sandbox with `{own}` cannot take {refused}: a kept sandbox has only what its template "
                 f"gives it, so change the template, or leave out `{own}`"
@@ -166,6 +167,7 @@ class AsyncSandbox:
         template: str | None = None,
         id: str | None = None,  # noqa: A002 - a released name
         values: Mapping[str, object] | None = None,
+        typed: Typed = None,
         files: Mapping[str, bytes | str] | None = None,
         env: Mapping[str, str] | None = None,
         args: Sequence[str] = (),
@@ -310,9 +312,11 @@ async def _start_backend(placement: Placement, options: SandboxOptions) -> Backe
     name = options.get("name")
     if sandbox := options.get("id"):
         info = await (await placement.client()).sandboxes[sandbox].info()
-        return KeptBackend(placement.client, info, is_temporary=False)
+        return KeptBackend(placement.client, info, is_temporary=False, typed=options.get("typed"))
     if (template := options.get("template")) is not None:
-        return await KeptBackend.create(placement.client, template, name, options.get("env"))
+        return await KeptBackend.create(
+            placement.client, template, name, options.get("env"), options.get("typed")
+        )
     if name is not None:
         await wait_for_dropped()
     return await SessionBackend.open(placement.node, name, options.get("expires"), _spec_of(options))

@@ -12,7 +12,6 @@ import logging
 import math
 import time
 from contextvars import ContextVar
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
 from wetware.agents.options import step_limits_of, with_default_isolation
@@ -22,13 +21,17 @@ from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostErro
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
+from wetware.sandbox.result import replaced
 from wetware.sandbox.snapshots.saved import NameInUseError
+from wetware.sandbox.typed_runs import typed_request, typed_result
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.agents.async_session import StepInput
     from wetware.agents.options import SessionSpec
+    from wetware.base.snippet_request import Request
+    from wetware.base.typed_values.envelope import Typed
     from wetware.client.remote import RemoteNode
     from wetware.cluster_client import ClusterClient
     from wetware.kept.client import KeptSandbox
@@ -159,7 +162,7 @@ class SessionBackend:
             self._snippets.discard(snippet)
             _ENCLOSING.reset(outer)
         python.life.acknowledge(losses := python.losses)
-        return replace(result, losses=losses) if losses else result
+        return replaced(result, losses=losses) if losses else result
 
     async def files(self) -> Files:
         return (await self._interpreter()).files
@@ -219,7 +222,9 @@ class KeptBackend:
         info: SandboxInfo,
         *,
         is_temporary: bool,
+        typed: Typed,
     ) -> None:
+        self._typed = typed
         self._find_node, self.id, self.directory = find_node, info.id, info.directory
         self._handle: tuple[object, KeptSandbox] | None = None
         self._renewing = asyncio.create_task(self._renew()) if is_temporary else None
@@ -231,6 +236,7 @@ class KeptBackend:
         template: str,
         name: str | None,
         env: Mapping[str, str] | None,
+        typed: Typed,
     ) -> Self:
         """Create a sandbox, unless one has this name."""
         timeout = ORPHAN_SECONDS if name is None else None
@@ -244,7 +250,7 @@ class KeptBackend:
                 f"the sandbox {name!r} was created with other values of {names:.200}: leave out `env` and "
                 "set them in `os.environ`, or use another name"
             )
-        return cls(find_node, info, is_temporary=name is None)
+        return cls(find_node, info, is_temporary=name is None, typed=typed)
 
     async def handle(self) -> KeptSandbox:
         """Return its handle of the current client."""
@@ -270,14 +276,19 @@ class KeptBackend:
             if on_output is not None and (text := decoders[stream].decode(content)):
                 on_output(text)
 
-        return await (await self.handle()).run(
+        request: Request = {"source": source, "values": given.get("values") or {}}
+        if self._typed:
+            request = typed_request(request)
+            source = request["source"]
+        result = await (await self.handle()).run(
             Snippet(source, exit_code=True) if type(source) is str else source,
             stdin=given.get("stdin", b""),
-            values=given.get("values"),
+            values=request["values"],
             files=given.get("files"),
             timeout=given.get("timeout"),
             on_output=on_output and pass_on,
         )
+        return typed_result(result, self._typed) if self._typed else result
 
     async def files(self) -> Files:
         return (await self.handle()).files
@@ -288,7 +299,7 @@ class KeptBackend:
     async def fork(self, *, force: bool) -> KeptBackend:
         info = await (await self.handle()).fork(force=force)
         await (await self._find_node()).sandboxes[info.id].set_timeout(ORPHAN_SECONDS)
-        return KeptBackend(self._find_node, info, is_temporary=True)
+        return KeptBackend(self._find_node, info, is_temporary=True, typed=self._typed)
 
     async def pause(self, *, force: bool) -> None:
         await (box := await self.handle()).pause(force=force)

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.typed_values.envelope import Typed
     from wetware.sandbox.call_places import CallIn
     from wetware.schema.capstore_capnp import CapStore
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
@@ -90,10 +91,12 @@ class Sandbox(Blocking[AsyncSandbox]):
         cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
             client. By default, in this program.
         template: Makes it a kept sandbox, whose packages, grants and limits come from this template of the
-            cluster; "" is the default one. The only other options are then `name`, `cluster` and
+            cluster; "" is the default one. The only other options are then `name`, `cluster`, `typed` and
             `env`, which cannot change later.
         id: Opens the kept sandbox with this id.
         values: Variables to define, by name.
+        typed: With True, variables, results and the values of calls keep their types, or are refused. A list
+            also names the classes of the results' records and enums.
         files: Files to create, by name.
         env: Its environment variables. It gets none of this program's.
         args: The rest of `sys.argv`.
@@ -134,6 +137,7 @@ class Sandbox(Blocking[AsyncSandbox]):
         template: str | None = None,
         id: str | None = None,  # noqa: A002 - a released name
         values: Mapping[str, object] | None = None,
+        typed: Typed = None,
         files: Mapping[str, bytes | str] | None = None,
         env: Mapping[str, str] | None = None,
         args: Sequence[str] = (),

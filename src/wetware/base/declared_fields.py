@@ -53,6 +53,7 @@ _CONVERSIONS: Final = {
     "url": {"pydantic.AnyUrl", "pydantic_core.Url", "pydantic._BaseMultiHostUrl", "pydantic.NameEmail"},
     "secret": {"pydantic.Secret", "pydantic.SecretStr", "pydantic.SecretBytes"},
     "model": {"pydantic.BaseModel"},
+    "stand-in": {"wetware.StandIn"},
 }
 """The base classes of each conversion, by package and name. `spawn/typed.py` has the way back."""
 
@@ -464,11 +465,15 @@ class Declared:
             )
         return len(self._sequences) > (len(self._unresolved) if isinstance(value, tuple) else 0)  # a row?
 
+    def names_class(self, kind: type) -> bool:
+        """Return whether the hint allows the instances of a class as they are."""
+        return any(base in self._kinds for base in kind.__mro__)
+
     def takes_as_record(self, value: object) -> bool:
         """Return whether a row or another object stands for one of the named records."""
         if not self.records or (isinstance(value, list | tuple) and not hasattr(value, "_fields")):
             return False
-        return not any(base in self._kinds for base in type(value).__mro__)
+        return not self.names_class(type(value))
 
     def items_of(self, value: Sequence[object]) -> list[_Part]:
         """Return the items of a list or tuple."""

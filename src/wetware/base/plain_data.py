@@ -20,7 +20,15 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["collision_counter", "decode", "encode", "encode_converted", "from_json_object", "scan"]
+__all__ = [
+    "collision_counter",
+    "decode",
+    "encode",
+    "encode_converted",
+    "from_json_object",
+    "restore_key",
+    "scan",
+]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
 _SEQUENCE_TYPES = (list, tuple)
@@ -66,7 +74,7 @@ def encode_converted(value: object) -> bytes:
 
 _ADVICE: Final = {
     "ndarray": "; a large array is not converted, so send a blob, or up to 3 MiB as `tobytes()`",
-    **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`"),
+    **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`, or pass typed=True"),
     **dict.fromkeys(("PlainClient", "ObjectClient"), "; send the capability's name in the `cap_store`"),
 }
 
@@ -134,7 +142,7 @@ def from_json_object(found: dict[str, Any]) -> Any:
         if "$int" in found:
             return int(found["$int"], 16)
         if "$map" in found:
-            return _restore_map([(_restore_key(key), value) for key, value in found["$map"]])
+            return _restore_map([(restore_key(key), value) for key, value in found["$map"]])
     return found
 
 
@@ -177,6 +185,6 @@ scan: Final[Callable[[str, int], tuple[object, int]]] = _decoder.scan_once
 """Returns the value at an index, and its end. Raises `StopIteration` if a value is missing."""
 
 
-def _restore_key(key: Any) -> Any:
+def restore_key(key: Any) -> Any:
     """Restore a tuple key, which was decoded as a list."""
-    return tuple(map(_restore_key, key)) if isinstance(key, list) else key
+    return tuple(map(restore_key, key)) if isinstance(key, list) else key

@@ -14,8 +14,11 @@ from __future__ import annotations
 
 import importlib
 import sys
+from collections import ChainMap, UserDict, UserList, deque
+from collections.abc import ItemsView, KeysView, ValuesView
 from contextlib import suppress
 from functools import partial
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final
 
 if __package__:  # otherwise that file's source has already run in this module
@@ -32,8 +35,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
+    _Rebuilder = Callable[[object, object], object]
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
+__all__ += ["HAS_NOTED_DECIMAL", "convert_record", "warn_of_decimal"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -41,6 +46,29 @@ _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _IMAGE_KEY: Final = "$wetware.image"
 _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
+HAS_NOTED_DECIMAL: Final = [False]
+"""Whether this program knows that decimals become text. A guest leaves the warning to its host."""
+
+
+def warn_of_decimal() -> None:
+    """Say once that a decimal has become text."""
+    if not HAS_NOTED_DECIMAL[0] and sys.platform != "wasi":
+        importlib.import_module("logging").getLogger("wetware").warning(
+            "a Decimal was sent as text, to which `+` appends and which `<` compares by its characters: "
+            "pass typed=True to keep its type, or typed=False to accept that"
+        )
+    HAS_NOTED_DECIMAL[0] = True
+
+
+def _as_built_in(value: Any, max_items: int = MAX_ARRAY_ITEMS) -> Any:
+    """Return one of the standard library's other collections as a list or a dict, and anything else as is."""
+    if type(value) in (MappingProxyType, ChainMap, UserDict):
+        return dict(value)
+    is_view = isinstance(value, KeysView | ValuesView | ItemsView)
+    if is_view or type(value) in (deque, range, UserList) or _is_instance_of(value, "array", "array"):
+        with suppress(OverflowError):  # from the length of a range
+            return list(value) if len(value) <= max_items else value
+    return value
 
 
 def _dump(record: Any, declared: type) -> object:
@@ -59,9 +87,9 @@ def _dump(record: Any, declared: type) -> object:
 
 
 def _keep_sent_fields(
-    value: Any, dumped: object, declared: Declared | None, convert: Callable[..., object]
+    value: Any, dumped: object, declared: Declared | None, convert: Callable[..., object], rebuild: _Rebuilder
 ) -> object:
-    """Reduce the dump of a value to `sent_fields`, at every depth, and `convert` what remains."""
+    """Reduce the dump of a value to `sent_fields`, at every depth. See `convert_record`."""
     kind: type = type(value)
     if type(dumped) in _SCALAR_TYPES and not is_root_model(kind):
         return dumped
@@ -71,42 +99,64 @@ def _keep_sent_fields(
         _, fields = (declared or declared_as(kind)).fields_of_record(kind)
         if is_root_model(kind):
             for name, (_, inner) in fields.items():
-                return _keep_sent_fields(getattr(value, name), dumped, inner, convert)
+                return _keep_sent_fields(getattr(value, name), dumped, inner, convert, rebuild)
             return value  # its only field is hidden
         if isinstance(dumped, dict):
             if not all(name in fields or hasattr(value, name) for name in dumped):
                 raise ValueError("a serializer has renamed the fields")
-            return {
-                key: _keep_sent_fields(item, dumped[name], inner, convert)
+            sent = {
+                key: _keep_sent_fields(item, dumped[name], inner, convert, rebuild)
                 for name, (key, inner) in fields.items()
                 if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
             }
+            return rebuild(value, sent)
+    original = value
+    if not isinstance(value, dict | list | tuple):  # or a deque would hide its records from the rules below
+        value = _as_built_in(value)
+    if not isinstance(dumped, dict | list | tuple):
+        dumped = _as_built_in(dumped)
     if isinstance(value, dict) and isinstance(dumped, dict) and dumped.keys() <= value.keys():
         parts = declared.entries_of(value) if declared else {key: (value[key], None) for key in dumped}
         kept = {
-            key: _keep_sent_fields(item, dumped[key], inner, convert)
+            key: _keep_sent_fields(item, dumped[key], inner, convert, rebuild)
             for key, (item, inner) in parts.items()
             if key in dumped
         }
-        return kept if _SCALAR_TYPES.issuperset(map(type, kept)) else convert(kept)
+        return rebuild(original, kept if _SCALAR_TYPES.issuperset(map(type, kept)) else convert(kept))
     if isinstance(value, list | tuple) and isinstance(dumped, list | tuple) and len(value) == len(dumped):
         if declared and declared.takes_as_record(value):
             return convert(value, declared=declared)
         listed = declared.items_of(value) if declared else [(item, None) for item in value]
-        return [
-            _keep_sent_fields(item, dumped[at], inner, convert) for at, (item, inner) in enumerate(listed)
+        reduced = [
+            _keep_sent_fields(item, dumped[at], inner, convert, rebuild)
+            for at, (item, inner) in enumerate(listed)
         ]
+        return rebuild(original, reduced)
     items = (
         dumped.values() if isinstance(dumped, dict) else dumped if isinstance(dumped, list | tuple) else ()
     )
-    if any(isinstance(item, dict | list | tuple) for item in items):
+    if any(isinstance(_as_built_in(item), dict | list | tuple) for item in items):
         raise ValueError("a serializer has rearranged what may be records, so their extras cannot be found")
     return convert(dumped, declared=declared if isinstance(value, dict | set | frozenset) else None)
 
 
-def _convert_declared(
-    value: object, max_items: int, image: _ImageConverter | None, declared: Declared
+def convert_record(
+    record: Any, declared: Declared | None, convert: Callable[..., object], rebuild: _Rebuilder
 ) -> object:
+    """Return the sent fields of a dataclass or model, or else the record. Raises `HintMismatchError`.
+
+    `convert` gets each remaining value and its `declared`. `rebuild` gets each record or container, and the
+    dict or list of its converted parts.
+    """
+    declared = declared or declared_as(record.__class__)
+    try:
+        kind, _ = declared.fields_of_record(type(record))
+        return _keep_sent_fields(record, _dump(record, kind), declared, convert, rebuild)
+    except (AttributeError, TypeError, ValueError):  # their messages could show hidden fields
+        return record
+
+
+def _convert_declared(value: object, max_items: int, image: _ImageConverter, declared: Declared) -> object:
     """Convert a container or a row, of which a type hint selects the parts."""
     if (
         type(value) is dict
@@ -129,6 +179,10 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
         case "enum":
             inner = declared if declared and declared.takes_as_record(value) else None
             return to_plain(value.value, max_items, image, inner)
+        case "stand-in":
+            return to_plain(value.__plain__(), max_items, image, declared)
+        case None if (built_in := _as_built_in(value, max_items)) is not value:
+            return to_plain(built_in, max_items, image, declared)
         case "row" | None if declared and declared.takes_as_record(value):
             return _convert_declared(value, max_items, image, declared)
         case "row":
@@ -147,15 +201,11 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
                 return sorted(items)
             return sorted(items, key=repr)
         case "model" | "dataclass":
-            declared = declared or declared_as(value.__class__)
             convert = partial(to_plain, max_items=max_items, image=image)
             try:
-                kind, _ = declared.fields_of_record(type(value))
-                return _keep_sent_fields(value, _dump(value, kind), declared, convert)
+                return convert_record(value, declared, convert, lambda _original, parts: parts)
             except HintMismatchError as error:
                 return error.with_traceback(None)
-            except (AttributeError, TypeError, ValueError):  # their messages could show hidden fields
-                return value
     return value
 
 
@@ -170,14 +220,13 @@ def no_images(*_image: object) -> None:
 
 
 def to_plain(
-    value: Any, max_items: int, image: _ImageConverter | None = None, declared: Declared | None = None
+    value: Any, max_items: int, image: _ImageConverter = no_images, declared: Declared | None = None
 ) -> Any:
     """Recursively convert values to plain data where possible, and leave other values unchanged.
 
     Arrays become lists, dates and times become ISO 8601 strings, and decimals become strings, which keeps all
     their digits. An array with more than `max_items` elements is not converted, because the list could
     exhaust the memory. `image` converts the mode, width, height and pixels of an image or a figure.
-    Without it, as for a snippet's value, the classes that have a `conversion_of` are also left unchanged.
     """
     if type(value) in _SCALAR_TYPES:
         return value
@@ -203,15 +252,17 @@ def to_plain(
         return value if type(plain) is type(value) else to_plain(plain, max_items, image, declared)
     if _is_instance_of(value, "datetime", "date", "time"):
         return value.isoformat()
-    if image is not None and image is not no_images and (pixels := _pixels_of(value)) is not None:
+    if image is not no_images and (pixels := _pixels_of(value)) is not None:
         return image(*pixels)
     if _is_instance_of(value, "decimal", "Decimal"):
+        if image is _to_png:  # an agent's tools have no option, and a result warns when it is read
+            warn_of_decimal()
         return str(value)
     is_kept = isinstance(value, str | int | float | bytes)  # as `plain_data.encode` has them
-    return value if is_kept or image is None else _convert_object(value, max_items, image, declared)
+    return value if is_kept else _convert_object(value, max_items, image, declared)
 
 
-def _to_plain_dict_key(key: Any, max_items: int, image: _ImageConverter | None) -> Any:
+def _to_plain_dict_key(key: Any, max_items: int, image: _ImageConverter) -> Any:
     plain = key if isinstance(key, tuple) else to_plain(key, max_items, image)
     if isinstance(plain, list | tuple):
         parts = tuple(_to_plain_dict_key(part, max_items, image) for part in plain)

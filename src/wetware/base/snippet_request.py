@@ -26,6 +26,8 @@ __all__ = [
     "OLD_SWITCHES",
     "SNIPPET_FILENAME",
     "STDIN_PATH",
+    "TYPED_SOURCE",
+    "TYPED_VARIABLE",
     "VERSION",
     "Request",
     "decode",
@@ -55,6 +57,10 @@ MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 STDIN_PATH: Final = "/tmp/.snippet-stdin"  # noqa: S108 - in the sandbox
 """The path under which a session gives the host a snippet's input. An older node just creates the file."""
+TYPED_VARIABLE: Final = "__typed_request__"
+TYPED_SOURCE: Final = f"""del {TYPED_VARIABLE}
+raise RuntimeError("`typed` needs an interpreter of wetware 0.4: upgrade the node, or use a new session")"""
+"""The source of every typed request (`sandbox/typed_runs.py`). It must never change."""
 
 _REQUEST_PREFIX: Final = '{"token":"'
 _REQUEST_SEPARATOR: Final = '","source":"'
@@ -72,6 +78,7 @@ class Request(TypedDict, total=False):
     name: str
     stdin: bytes
     values: Mapping[str, object]
+    typed_values: object  # in a session's first request: its `values` with their shape
     files: Mapping[str, bytes]
     old_switches: Sequence[str]  # the `values` that are only for a guest without a version
     quiet: bool  # the traceback is only in the reply

@@ -11,9 +11,11 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.admin.accounts import AccountWork
+from wetware.base.typed_values.envelope import opened
 from wetware.dashboard.service import describe_service
 from wetware.errors import LocalError
 from wetware.process.reasons import Killed
+from wetware.sandbox.result_values import plain_field
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
 from wetware.work.core.functions import (
@@ -201,7 +203,8 @@ class WorkViews:
             "reason": self._health.replace_ids_with_names(str(result.reason)),
             "stdout": result.stdout,
             "stderr": result.stderr,
-            "value": result.value_repr or ("" if result.value is None else _format_value(result.value)),
+            "value": result.value_repr
+            or ("" if plain_field(result) is None else _format_value(plain_field(result))),
             "seconds": _finite_seconds(result.seconds),
             "cpu": _finite_seconds(result.cpu),
             "memory": result.memory,
@@ -234,14 +237,18 @@ class WorkViews:
             "attempts": self._describe_attempts(state.attempts),
         }
         if (result := await self._result(subject)) is not None:
-            return view | self._describe_result(subject, result) | {"item": _format_value(result.item)}
+            return (
+                view
+                | self._describe_result(subject, result)
+                | {"item": _format_value(plain_field(result, "item"))}
+            )
         if (record := await self._read_work_record(subject, JOB_PREFIX)) is not None:
             try:
                 job = Job.read(record.value)
             except LocalError:  # `reasons` has the error
                 return view
             view |= {
-                "item": f"blob {job.large}" if job.large else _format_value(job.item),
+                "item": f"blob {job.large}" if job.large else _format_value(opened(job.item).plain),
                 "due": _finite_seconds(job.due),
             }
         return view

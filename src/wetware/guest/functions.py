@@ -37,6 +37,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
 
 from wetware.base import plain_data
 from wetware.base.plain_values import to_sendable
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
+from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.packing import pack
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
@@ -44,6 +47,7 @@ from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
 from wetware.guest.session import uses_host
+from wetware.spawn.received_values import received
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping, Sequence
@@ -336,6 +340,8 @@ async def begin(
     mine = _DurableFunctionState(name, loop)
     _active_function[:] = [mine]
     time.sleep = _sleep
+    if IN_TYPED_SNIPPET[0]:  # only now has the function's source defined its classes
+        arguments = [received(pack(each)) for each in arguments]
 
     async def call() -> Any:
         try:
@@ -530,10 +536,13 @@ def continue_as_new(*arguments: object) -> NoReturn:
     """End this execution, and start a new one under the same name, with these arguments.
 
     Like `sys.exit`, this raises an exception, so `finally` blocks run. A registered function continues with
-    the code that is registered now. Raises `LocalError` if an argument is not plain data.
+    the code that is registered now. Raises `LocalError` if an argument cannot be sent.
     """
     _mine()
-    raise _ContinueAsNew(*plain_data.decode(plain_data.encode(to_sendable(arguments), large_numbers=True)))
+    stored = [
+        (pack(each) if IN_TYPED_SNIPPET[0] else Packed(to_sendable(each))).sealed() for each in arguments
+    ]
+    raise _ContinueAsNew(*plain_data.decode(plain_data.encode(stored, large_numbers=True)))
 
 
 class Reply:

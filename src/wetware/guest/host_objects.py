@@ -17,6 +17,9 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
+from wetware.base.installation import INSTALLER_NAME
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained
+from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.errors import LocalError
@@ -26,6 +29,7 @@ from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.exports import PLAIN_CALLS
 from wetware.spawn.proxy_method import method_of
+from wetware.spawn.received_values import received
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -101,21 +105,26 @@ async def _call_host_object(
 ) -> Any:
     if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
         return ACTIVE_RELAYS[0].run(_call_host_object(what, method, *args, **named))
-    arguments = plain_data.encode_converted([args, named])
     name = what._name if isinstance(what, GrantedObject) else ""  # noqa: SLF001 - of this file
     is_logged = CALL_LOGS and name and name[0] != "_"  # the others are wetware's own
+    is_typed = IN_TYPED_SNIPPET[0] and name != INSTALLER_NAME
+    arguments = encode_typed_call(args, named) if is_typed else plain_data.encode_converted([args, named])
+    reply = None
     try:
         with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
             if name and (loop := _loop_for_direct_call(method, arguments)) is not None:
                 reply = await direct_calls.call(loop, name, method, arguments.decode())
-                if reply is not None:
-                    return _decode_reply(reply)
-            return await _call_over_connection(what, method, arguments)
+            result = (
+                await _call_over_connection(what, method, arguments)
+                if reply is None
+                else _decode_reply(reply)
+            )
     except UnimplementedError:
         raise LocalError(
             "this capability is not a Python function or object: pass its interface class, as in "
             "`host.capability(name, Journal)`"
         ) from None
+    return received(opened(result)) if is_typed and is_envelope(result) else result
 
 
 CALL_CODES: Final = tuple(
@@ -170,5 +179,5 @@ async def _call_over_connection(what: ObjectClient | GrantedObject, method: str,
 def _rebuild_exception(raised: str, message: str) -> Exception:
     kind: Any = getattr(builtins, raised, None)
     known = isinstance(kind, type) and issubclass(kind, Exception)
-    error: Exception = (kind if known else RuntimeError)(message)
+    error: Exception = (kind if known else RuntimeError)(explained(message))
     return error

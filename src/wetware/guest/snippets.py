@@ -18,7 +18,6 @@ Invariants:
 
 from __future__ import annotations
 
-import ast
 import asyncio
 import builtins
 import contextlib
@@ -34,8 +33,10 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.call_log import CallLog
-from wetware.base.plain_values import no_images, to_plain, to_sendable
+from wetware.base.plain_values import HAS_NOTED_DECIMAL
 from wetware.base.process_calls import Operation
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
+from wetware.base.typed_values.envelope import is_envelope
 from wetware.errors import LocalError
 from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
 from wetware.guest.host_objects import CALL_LOGS
@@ -60,6 +61,9 @@ from wetware.guest.runner.seeding import seed_generators
 from wetware.guest.script import Script
 from wetware.guest.script import input as fast_input
 from wetware.guest.session import granted
+from wetware.guest.snippet_code import VALUE_VARIABLE, compile_snippet
+from wetware.guest.snippet_values import plain_fields, typed_fields
+from wetware.guest.typed_snippets import PENDING_VALUES, open_request
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
@@ -67,15 +71,11 @@ if TYPE_CHECKING:
 
 __all__ = ["SnippetRunner", "main", "print_traceback", "read_request"]
 
-_VALUE_VARIABLE: Final = "__value__"
-_TOP_LEVEL_AWAIT_FLAG: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
 _create_task: Final = asyncio.create_task
 _built_in_input: Final = input
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
-_BYTES_PER_ARRAY_ELEMENT: Final = 8
-"""The estimated size of one array element when it is encoded as plain data."""
 
 _runners: Final[list[SnippetRunner]] = []
 
@@ -153,6 +153,8 @@ class SnippetRunner:
                 if (self._has_old_host or name in request.get("old_switches", ())) and values.pop(name, None):
                     request[field] = True
             self.module.__dict__.update(values)
+        if "typed_values" in request:
+            PENDING_VALUES.append(request["typed_values"])
         if "inline_figures" in request:
             self._inline_figures = True
             command_view.enable()
@@ -163,6 +165,7 @@ class SnippetRunner:
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
+        open_request(cast("snippet_request.Request", request), self.module.__dict__)
         self.load_inputs(request)
         if self._inline_figures:
             CALL_LOGS[:] = [CallLog()]
@@ -172,6 +175,10 @@ class SnippetRunner:
         finally:
             if self._inline_figures and "matplotlib.pyplot" in sys.modules:
                 figures.finish_step(succeeded=reply is not None)
+        if HAS_NOTED_DECIMAL[0]:  # by a call
+            HAS_NOTED_DECIMAL[0] = False
+            self._short_value = ""
+            reply["sent_decimal"] = True
         return reply
 
     def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -183,19 +190,19 @@ class SnippetRunner:
             request["name"] = script.path
             self._evaluate([script.prepare(names)], names)
             return {}
-        names.pop(_VALUE_VARIABLE, None)
+        names.pop(VALUE_VARIABLE, None)
         if changed_modules.WATCHED and not self._is_turn_of_function(request["source"]):
             changed_modules.reload_changed()
         source, name = request["source"], request["name"]
         linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
         try:
-            codes = _compile(source, name)
+            codes = compile_snippet(source, name)
         except SyntaxError:  # valid Python never pays for the translation, and is never changed by it
             if not any(sign in source for sign in ("%", "!", "pip")):
                 raise
             codes = []
         value = self._evaluate(codes, names) if codes else self._evaluate_cell(source, name, names)
-        value = names.pop(_VALUE_VARIABLE, value)
+        value = names.pop(VALUE_VARIABLE, value)
         if value is None:
             self._short_value = "null"
             return {}
@@ -204,14 +211,11 @@ class SnippetRunner:
         try:
             size = len(encoded := plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
-            unstarted.note_result(value)
-            # The stored value of durable work is for a program. A figure is not rendered twice.
-            is_stored = not display.queue_display(value) and hints.IS_DURABLE[0]
-            fields = self._plain_value_field(value, is_stored=is_stored)
-            describe = outcome.plain_repr if fields and self._inline_figures else outcome.safe_repr
-            return {**fields, "repr": describe(value)}
+            return self._converted_value_fields(value)
         if size > self._max_value:
             return {"repr": outcome.safe_repr(value), "too_large": size}
+        if IN_TYPED_SNIPPET[0] and (is_envelope(value) or not outcome.is_unchanged_as_plain_data(value)):
+            return self._converted_value_fields(value)
         # A program that gets a large value does not pay for its text too.
         is_shown = self._inline_figures or size <= outcome.MAX_REPR_LENGTH
         if is_shown and not outcome.is_unchanged_as_plain_data(value):
@@ -238,24 +242,27 @@ class SnippetRunner:
         _print_calls()
         return {"failed": True, "exit_code": code, "error": outcome.error_fields(end, "", self._max_value)}
 
-    def _plain_value_field(self, value: object, *, is_stored: bool) -> dict[str, Any]:
-        """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
-        with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
-            # One UUID must not cost a whole table. By itself, it is as useful in `value_repr`.
-            image = no_images if isinstance(value, dict | list | tuple) else None
-            plain = to_plain(value, self._max_value // _BYTES_PER_ARRAY_ELEMENT, image)
-            if is_stored:
-                plain = to_sendable(plain)
-            if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
-                return {"value": plain}
-        return {}
+    def _converted_value_fields(self, value: object) -> dict[str, object]:
+        """Return the fields of the reply for a value that plain data cannot carry as it is."""
+        unstarted.note_result(value)
+        is_displayed = display.queue_display(value)
+        if IN_TYPED_SNIPPET[0]:
+            fields = typed_fields(value, self._max_value, is_stored=hints.IS_DURABLE[0])
+        else:
+            # The stored value of durable work is for a program. A figure is not rendered twice.
+            is_stored = hints.IS_DURABLE[0] and not is_displayed
+            fields = plain_fields(
+                value, self._max_value, large_numbers=self._large_numbers, is_stored=is_stored
+            )
+        is_whole = "value" in fields and self._inline_figures and not IN_TYPED_SNIPPET[0]
+        return {**fields, "repr": outcome.plain_repr(value) if is_whole else outcome.safe_repr(value)}
 
     def _evaluate_cell(self, source: str, name: str, names: dict[str, object]) -> object:
         """Run a snippet that may have a notebook's magics and shell lines."""
         from wetware.guest.notebook import magics, translation
 
         with magics.CELL_WRAPPERS:
-            return self._evaluate(_compile(translation.translate(source), name), names)
+            return self._evaluate(compile_snippet(translation.translate(source), name), names)
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
         """Run a snippet's one or two code objects in order, and return the value of the last one.
@@ -586,47 +593,6 @@ def _print_calls() -> None:
     if CALL_LOGS and (text := CALL_LOGS[0].report()):
         with contextlib.suppress(Exception):  # the snippet may have closed or replaced the stream
             sys.stderr.write(text)
-
-
-def _compile(source: str, name: str) -> list[CodeType]:
-    """Compile a snippet into code objects. The last one evaluates the snippet's final expression.
-
-    If the snippet cannot be split, the single code object stores the expression's value in the variable named
-    by `_VALUE_VARIABLE`.
-    """
-    return _compile_last_line_separately(source, name) or [
-        _compile_with_last_expression_assigned(source, name)
-    ]
-
-
-def _compile_last_line_separately(source: str, name: str) -> list[CodeType]:
-    """Compile a snippet's last line separately if that line is an expression, or else return [].
-
-    This is the common case, and is three times as fast as rewriting the AST.
-    """
-    before, newline, last = source.rstrip().rpartition("\n")
-    if not last or last[0] in " \t\f#" or " = " in last or before.endswith("\\"):
-        return []
-    try:
-        code = compile(
-            "\n" * before.count("\n") + newline + last, name, "eval", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True
-        )
-        if not before:
-            return [code]
-        first = compile(before + "\n", name, "exec", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True)
-    except SyntaxError:  # the line continues an earlier one, or is not an expression
-        return []
-    # Do not split if the first part awaits: its tasks would be cancelled before the last line runs.
-    return [] if first.co_flags & _COROUTINE_FLAG else [first, code]
-
-
-def _compile_with_last_expression_assigned(source: str, name: str) -> CodeType:
-    tree = ast.parse(source, name)
-    if tree.body and isinstance(last := tree.body[-1], ast.Expr):
-        target = ast.copy_location(ast.Name(_VALUE_VARIABLE, ast.Store()), last)
-        tree.body[-1] = ast.copy_location(ast.Assign([target], last.value), last)
-    code: CodeType = compile(tree, name, "exec", _TOP_LEVEL_AWAIT_FLAG, dont_inherit=True)
-    return code
 
 
 def print_traceback(error: BaseException, name: str, *, quiet: bool = False) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import json
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from functools import cached_property
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar, cast
@@ -36,7 +36,7 @@ from wetware.process.reasons import Exited
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt, notice_of
 from wetware.sandbox.replies import result_fields
-from wetware.sandbox.result import ExceptionInfo, Result
+from wetware.sandbox.result import ExceptionInfo, Result, replaced
 from wetware.sandbox.run import as_bytes, files_as_bytes
 from wetware.schema import kept_capnp as wire
 from wetware.schema.sandbox_capnp import Sandbox_StartResults_Promise
@@ -345,7 +345,7 @@ class KeptSandbox:
             (*(each for each in self._undelivered if each not in losses), *losses),
             (),
         )
-        return replace(result, losses=self.losses) if self.losses else result, reply.used_env
+        return replaced(result, losses=self.losses) if self.losses else result, reply.used_env
 
     @cached_property
     def _connection(self) -> KeptConnection:

@@ -7,14 +7,16 @@ login('ada', password=…) refused: this was not granted: login
 from __future__ import annotations
 
 import contextlib
-import inspect
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import count, islice
-from typing import Final
+from typing import Final, cast
 
 from wetware.base.records import record
+from wetware.base.typed_values.scalars import SPLITTERS, full_name
+from wetware.base.typed_values.stand_ins import EnumMember, Record, Row
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
+from wetware.spawn.decorated import open_signature
 
 __all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 
@@ -84,7 +86,7 @@ def sanitize_positional(
     names: list[str] = []
     if function is not None:
         with contextlib.suppress(ValueError, TypeError):  # some built-in functions have no signature
-            for parameter in inspect.signature(function).parameters.values():
+            for parameter in open_signature(function).parameters.values():
                 if parameter.kind is parameter.VAR_POSITIONAL:
                     names += [parameter.name] * MAX_ITEMS
                 # keyword-only too, in case the guest passed it by position
@@ -96,6 +98,34 @@ def sanitize_positional(
         for value, name in zip(arguments[:MAX_ITEMS], names, strict=False)
     )
     return shown if len(arguments) <= MAX_ITEMS else (*shown, ELLIPSIS)
+
+
+def _as_plain_data(value: object) -> object:
+    """Return the outermost level of a typed value, so that an approver sees an amount, and not its class."""
+    if type(value) in _SCALAR_TYPES:
+        return value
+    if isinstance(value, Record | EnumMember):
+        return _as_plain_data(value.__plain__())
+    if isinstance(value, Row):  # by their names, which may suggest secrets
+        return value._asdict() if len({*value._fields}) == len(value) else value
+    if isinstance(value, set | frozenset):
+        return list(islice(value, MAX_ITEMS + 1))
+    name = full_name(type(value))
+    if name in SPLITTERS or name in ("pandas.Timestamp", "pandas.Timedelta"):
+        return str(value)
+    if name.startswith("numpy.") and hasattr(value, "tolist") and hasattr(value, "ndim"):
+        return (
+            list(islice(cast("Iterator[object]", value), MAX_ITEMS + 1))
+            if value.ndim
+            else _as_plain_data(value.tolist())
+        )
+    return value
+
+
+def _as_plain_key(key: object) -> object:
+    if type(key) is tuple:
+        return tuple(map(_as_plain_key, key))
+    return key if type(key) in _SCALAR_TYPES or type(key) is bool else f"{key!r:.{MAX_TEXT_LENGTH}}"
 
 
 def sanitize(
@@ -111,6 +141,7 @@ def sanitize(
     """
     if name and _SECRET_NAME_PATTERN.search(name):
         return ELLIPSIS
+    value = _as_plain_data(value)
     if isinstance(value, str | bytes) and len(value) > max_length:
         unit = "bytes" if isinstance(value, bytes) else "characters"
         return f"{value[:max_length]!r}{ELLIPSIS} ({len(value)} {unit})"
@@ -122,10 +153,12 @@ def sanitize(
     if not isinstance(value, Mapping):
         listed = [sanitize(item, "", depth + 1, max_length, seen) for item in value[:MAX_ITEMS]]
         return listed if len(value) <= MAX_ITEMS else [*listed, ELLIPSIS]
-    label = value.get("key", "")  # an HTTP header is a mapping of `key` and `value`
+    label = _as_plain_data(value.get("key", ""))  # an HTTP header is a mapping of `key` and `value`
     header = str(label if isinstance(label, _SCALAR_TYPES) else sanitize(label, "", MAX_DEPTH - 1))
     found = {
-        key: sanitize(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length, seen)
+        _as_plain_key(key): sanitize(
+            item, header if key in {"value", "raw"} else str(key), depth + 1, max_length, seen
+        )
         for key, item in islice(value.items(), MAX_ITEMS)
     }
     return found if len(value) <= MAX_ITEMS else {**found, ELLIPSIS: ELLIPSIS}

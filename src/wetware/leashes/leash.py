@@ -38,6 +38,8 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.base.plain_steps import count_values, decoding
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
+from wetware.base.typed_values.calls import take_shape, unpacking_arguments
+from wetware.base.typed_values.envelope import opened
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
@@ -48,7 +50,7 @@ from wetware.capnp.runtime import outcome
 from wetware.capnp.values import converting_to_dict
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.capnp.wire.message_reader import Sender
-from wetware.errors import LimitError, LocalError, WetwareError
+from wetware.errors import LimitError, LocalError, TypedValueError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
 from wetware.leashes.effects import Effect, interface_of
@@ -57,7 +59,7 @@ from wetware.leashes.rules import LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
 from wetware.leashes.validation import parse_rules
 from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.channel_capnp import Receivable
-from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.host_object_capnp import HostObject, HostObject_CallParams
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.exports import LocalExports
@@ -324,15 +326,15 @@ class Leash:
 
     def _decoding(self, crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool) -> Decoding:
         try:
-            name, arguments = yield from _decode_call(crossing, info, with_arguments=with_arguments)
-        except LimitError as error:
+            name, arguments, built = yield from _decode_call(crossing, info, with_arguments=with_arguments)
+        except (LimitError, FailedError) as error:
             if self._record is not None and info is not None:
                 self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
             raise
         return (
             name,
             arguments,
-            (yield from measuring((name, arguments))) if self._rules.may_need_approval else 0,
+            built + (yield from measuring((name, arguments))) if self._rules.may_need_approval else 0,
         )
 
     async def _decide_in_turn(
@@ -420,7 +422,7 @@ class Leash:
                         cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
                         by=self.by or program_name(),
                         requester=self,
-                        dedup_key=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
+                        dedup_key=_identity_of(crossing, info, decoded),
                     )
                 else:
                     call = LeashedCall(
@@ -522,32 +524,45 @@ def _decode_results(results: Content, info: MethodInfo) -> dict[str, Any]:
 
 def _decode_plain_result(content: bytes) -> object:
     is_large = len(content) > MAX_ARGUMENT_BYTES or count_values(content) > MAX_RECORDED_VALUES
-    return f"{len(content)} bytes" if is_large else plain_data.decode(content)
+    return f"{len(content)} bytes" if is_large else opened(plain_data.decode(content)).plain
 
 
 def _decode_call(
     crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
-) -> Steps[tuple[str, Arguments]]:
-    """Decode the method name and the arguments of a call.
+) -> Steps[tuple[str, Arguments, int]]:
+    """Decode the method name and the arguments of a call. Also return the bytes of their typed values.
 
     Calls to a Python object all use one RPC method, so their real name is taken from the parameters.
     """
     if info is None:
-        return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {})
+        return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {}), 0
     params: Any = crossing.params.root(info.params)
     if info.interface_id != HostObject._id:  # noqa: SLF001 - of a generated class
         named = (yield from converting_to_dict(crossing.params, info.params)) if with_arguments else {}
-        return info.name, ([], named)
+        return info.name, ([], named), 0
     if not with_arguments:
-        return params.method, ([], {})
+        return params.method, ([], {}), 0
     content = params.arguments
     if len(content) > MAX_ARGUMENT_BYTES:  # the target will refuse it
-        return params.method, ([f"{len(content)} bytes"], {})
+        return params.method, ([f"{len(content)} bytes"], {}), 0
     try:
         positional, named = cast("Arguments", (yield from decoding(content)))
     except (WetwareError, ValueError, TypeError):  # the target will refuse it
-        return params.method, ([], {})
-    return params.method, (positional, named)
+        return params.method, ([], {}), 0
+    if (packed := take_shape([positional, named])) is None:
+        return params.method, (positional, named), 0
+    try:
+        return params.method, *(yield from unpacking_arguments(packed))
+    except TypedValueError as error:  # the target may have a library that this program lacks
+        raise FailedError(f"a leash cannot read the arguments: {error}") from None
+
+
+def _identity_of(crossing: Crossing, info: MethodInfo | None, decoded: object) -> str:
+    """Return a hash by which a repeated call gets an earlier answer. An array's `repr` omits most items."""
+    if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
+        params = crossing.params.root(HostObject_CallParams)
+        decoded = params.method, hashlib.blake2b(params.arguments).digest()
+    return hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest()
 
 
 def _build_results(info: MethodInfo, fields: dict[str, Any]) -> Content:

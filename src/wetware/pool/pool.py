@@ -20,7 +20,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import nullcontext
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
@@ -36,6 +35,7 @@ from wetware.pool.core.dispatch import Run, RunDispatcher, StartRun
 from wetware.pool.core.placement import PROCESSORS_KEY, Candidate, matching
 from wetware.pool.mapping import map_concurrently
 from wetware.sandbox.function_source import ITEM_VARIABLE, source_with_call
+from wetware.sandbox.result import replaced
 from wetware.sandbox.run import RunSpec
 from wetware.sandbox.source_text import reject_file_name
 
@@ -232,7 +232,7 @@ class Pool:
         Args:
             source: Python source, which receives the item in the variable `item`; or a plain function, which
                 is called with the item. Only the function's source is sent, not the rest of its module.
-            items: the items. Each must be plain data, with the same limits as the `values` argument of `run`.
+            items: the items. Each is converted and limited like the `values` argument of `run`.
             concurrency: the maximum number of items that are running, or finished and not yet consumed.
             ordered: whether to yield results in item order rather than as they complete. `Result.item`
                 identifies a result's item.
@@ -250,11 +250,13 @@ class Pool:
         text = (
             source
             if isinstance(source, str)
-            else source_with_call(source, ITEM_VARIABLE, [*given, *(spec.get("capabilities") or ())])
+            else source_with_call(
+                source, ITEM_VARIABLE, [*given, *(spec.get("capabilities") or ())], typed=spec.get("typed")
+            )
         )
 
         async def work(item: Any) -> Result:
-            return replace(await self.run(text, values={**given, ITEM_VARIABLE: item}, **options), item=item)
+            return replaced(await self.run(text, values={**given, ITEM_VARIABLE: item}, **options), item=item)
 
         return map_concurrently(items, work, at_once=concurrency, ordered=ordered)
 

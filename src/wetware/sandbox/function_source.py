@@ -35,18 +35,21 @@ ITEM_VARIABLE: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
 
 
-def source_with_call(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
+def source_with_call(
+    function: Callable[..., Any], argument: str, given: Collection[str] = (), *, typed: object = None
+) -> str:
     """Return source code that defines and calls `function`, and evaluates to the call's result.
 
     Args:
         function: A `def` or `async def` function.
         argument: The name of the variable to pass to the function.
         given: The names of the other variables that the sandbox defines.
+        typed: The option of that name. Without it, a parameter that would lose its type gets a warning.
 
     Raises:
         LocalError: See `source_of`.
     """
-    source = source_of(function, [argument, *given])
+    source = source_of(function, [argument, *given], typed=typed)
     try:
         inspect.signature(function).bind(None)
     except TypeError:
@@ -58,12 +61,13 @@ def source_with_call(function: Callable[..., Any], argument: str, given: Collect
     return f"{source}\n{f'await {call}' if inspect.iscoroutinefunction(function) else call}"
 
 
-def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
+def source_of(function: Callable[..., Any], given: Collection[str] = (), *, typed: object = None) -> str:
     """Return the source that defines `function`.
 
     Args:
         function: A `def` or `async def` function.
         given: The names of the variables that the sandbox defines.
+        typed: The option of that name. Without it, a parameter that would lose its type gets a warning.
 
     Raises:
         LocalError: The source is unavailable, or the function is not self-contained.
@@ -99,7 +103,8 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
             "sent to the sandbox: import or define it in the function, or pass it in `values` or "
             "`capabilities`"
         )
-    _warn_of_converted_parameters(function)
+    if not typed:
+        _warn_of_converted_parameters(function)
     return source
 
 
@@ -111,7 +116,7 @@ def _warn_of_converted_parameters(function: Callable[..., object]) -> None:
         ):
             logging.getLogger("wetware").warning(
                 "the parameter %s of %s gets plain data, such as a string or a dict, instead of %s: "
-                "convert it in the function",
+                "pass typed=True, or convert it in the function",
                 name,
                 function.__name__,
                 inspect.formatannotation(hint),

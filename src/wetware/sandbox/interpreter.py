@@ -37,6 +37,7 @@ from wetware.sandbox.session.launcher import Launcher, Origin
 from wetware.sandbox.session.local_name import LocalName
 from wetware.sandbox.session.owner import SessionOwner
 from wetware.sandbox.session.place import MemoryPlace, Place
+from wetware.sandbox.typed_runs import typed_request, typed_result
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -219,9 +220,13 @@ class Interpreter:
             return await streaming(lambda put: run(on_output=put), on_output)
         seconds = None if timeout is None else to_seconds("timeout", timeout, maximum=math.inf)
         request = await request_of(source, stdin=stdin, values=values, files=files)
+        typed = self._launcher.spec.get("typed")
+        if typed:
+            request = typed_request(request)
         async with self._owner.requests:
             await self._owner.wake(has_turn=True)
-            return await self._owner.run(request, seconds, on_output)
+            result = await self._owner.run(request, seconds, on_output)
+        return typed_result(result, typed) if typed else result
 
     async def pause(self, *, force: bool = False) -> None:
         """Save the session, and end its process. Its next use continues from there. See `save` for errors.

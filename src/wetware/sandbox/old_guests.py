@@ -12,12 +12,12 @@ Invariants:
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import cache
 from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import OLD_SWITCHES
+from wetware.sandbox.result import replaced
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -200,4 +200,4 @@ def split_reply(result: Result) -> tuple[Result, dict[str, object]]:
         output += rest
         if found:
             reply[field] = report.decode(errors="replace")
-    return replace(result, stdout_bytes=output), reply
+    return replaced(result, stdout_bytes=output), reply

@@ -17,11 +17,13 @@ from typing import TYPE_CHECKING, Any, Final, Self, Unpack, cast
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding, encoding
+from wetware.base.plain_values import warn_of_decimal
 from wetware.base.snippet_request import MAX_TRACEBACK_LENGTH, MAX_VALUE_BYTES
 from wetware.base.steps import finish, in_steps
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import ExceptionInfo
+from wetware.sandbox.result_values import DroppedValue
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 
@@ -116,13 +118,23 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the fields of a `Result` that come from the reply."""
     reply = reply or {}
     shown = reply.get("display", ())  # only `extracting_reply` makes a tuple, which it has checked
+    if "sent_decimal" in reply:
+        warn_of_decimal()
     return {
-        "value": reply.get("value"),
+        "value": _value_of(reply) if "repr" in reply else reply.get("value"),
         "value_repr": text if isinstance(text := reply.get("repr"), str) else "",
         "error": _exception_info(reply) if "error" in reply or "interrupted" in reply else None,
         "display": shown if isinstance(shown, tuple) else finish(_checking_display(shown)),
         "files": reply.get("files", {}),
     }
+
+
+def _value_of(reply: Mapping[str, object]) -> object:
+    if "dropped" in reply:
+        return DroppedValue(reported_text(reply, "dropped"))
+    if "value" in reply or "too_large" in reply:
+        return reply.get("value")
+    return DroppedValue(f"{reported_text(reply, 'repr'):.80} is not plain data")  # from a guest before 0.4
 
 
 def reported_text(reply: Mapping[str, object], field: str) -> str:

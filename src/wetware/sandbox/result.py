@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from wetware.process.reasons import Exited
+from wetware.sandbox.result_values import LazyField, packed_field, shown_field, unread_field
+from wetware.spawn.received_values import as_declared
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.core.losses import Loss
 
-__all__ = ["ExceptionInfo", "Result"]
+__all__ = ["ExceptionInfo", "Result", "replaced"]
+
+_T = TypeVar("_T")
+_Result = TypeVar("_Result", bound="Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +38,7 @@ class ExceptionInfo:
     traceback: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, repr=False, eq=False)
 class Result:
     """The result of a run. Its output, value and files come from untrusted code.
 
@@ -41,7 +46,8 @@ class Result:
         stdout_bytes: The standard output.
         stderr_bytes: The standard error, including the traceback if the snippet raised an exception.
         reason: The exit reason; `str(reason)` describes it.
-        value: The value of the snippet's last expression if it is plain data, otherwise None.
+        value: The value of the snippet's last expression (`docs/reference/values.md`). If it could not be
+            sent, it is None, with a warning; with `typed`, reading it raises `TypedValueError`.
         value_repr: The `repr` of a value that is not plain data, or whose types differ from those of
             `value`, such as a tuple. Plain data of more than 10,000 bytes has it only in an agent's session.
         error: The exception that ended the snippet. Also None for jobs and functions, and if the interpreter
@@ -89,3 +95,43 @@ class Result:
     def ok(self) -> bool:
         """Whether the run exited with code 0."""
         return self.exit_code == 0
+
+    def value_as(self, kind: type[_T]) -> _T:
+        """Return `value` as a declared type, such as `list[Order]`. Raises `TypedValueError`."""
+        return cast("_T", as_declared(self.value, kind))
+
+    # The generated methods would read `value`, which can warn or raise.
+    def __repr__(self) -> str:
+        shown = (f"{each.name}={shown_field(self, each.name)!r}" for each in fields(self))
+        return f"{type(self).__qualname__}({', '.join(shown)})"
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Result) or type(other) is not type(self):
+            return NotImplemented
+        return self._as_received() == other._as_received()
+
+    def __hash__(self) -> int:
+        return hash(self._as_received())
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return _create, (type(self), _unread_fields(self))
+
+    def _as_received(self) -> tuple[object, ...]:
+        return tuple(packed_field(self, each.name).sealed() for each in fields(self))
+
+
+for _name in ("value", "item"):
+    setattr(Result, _name, LazyField(vars(Result)[_name]))
+
+
+def _unread_fields(result: Result) -> dict[str, object]:
+    return {each.name: unread_field(result, each.name) for each in fields(result)}
+
+
+def _create(kind: Callable[..., _Result], values: Mapping[str, object]) -> _Result:
+    return kind(**values)
+
+
+def replaced(result: _Result, **changes: object) -> _Result:
+    """Like `dataclasses.replace`, without reading the value."""
+    return _create(type(result), _unread_fields(result) | changes)

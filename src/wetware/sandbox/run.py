@@ -23,6 +23,7 @@ from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.steps import QUEUES, Steps, finish, in_steps
+from wetware.base.typed_values.envelope import Typed
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -47,11 +48,12 @@ from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.timeout_note import is_timeout, timeout_note
 from wetware.sandbox.tracing import traced_run
+from wetware.sandbox.typed_runs import typed_request, typed_result
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.exports import PlainClient
+from wetware.spawn.exports import PlainClient, TypedClient
 from wetware.spawn.host_objects import as_capability
 from wetware.spawn.spec import CommonSpec
 from wetware.wasm.limits import Limits
@@ -81,8 +83,8 @@ DEFAULT_DEADLINE_SECONDS: Final = 30.0
 DEFAULT_OUTPUT_BYTES: Final = 8 << 20
 """The default output limit of a run, for stdout and stderr together."""
 
-_SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports")
-_REQUEST_ARGUMENTS: Final = ("values", "files", "dirs")
+_SOURCE_ONLY_ARGUMENTS: Final = ("values", "files", "packages", "imports", "typed")
+_REQUEST_ARGUMENTS: Final = ("values", "files", "dirs", "typed")
 """The arguments that are sent along with the source. Without them, a shorter request is enough."""
 _FAST_FLAGS: Final = frozenset({"script", "may_await"})
 _PROGRAM_NAME: Final = "python"
@@ -95,6 +97,8 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
 
     Attributes:
         values: Variables to define for the snippet, by name, as plain data (`wetware/base/plain_data.py`).
+        typed: With True, variables, the result and the values of calls keep their types, or are refused
+            (`docs/reference/values.md`). A list also names the classes of the result's records and enums.
         files: Files to create in the snippet's in-memory current directory, by name. Files that the snippet
             creates or changes are returned in the result.
         packages: The packages that the snippet may import besides the standard library: requirements such as
@@ -109,6 +113,7 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
     """
 
     values: Mapping[str, object] | None
+    typed: Typed
     files: Mapping[str, bytes | str] | None
     packages: Sequence[str | Path]
     imports: Sequence[str]
@@ -191,6 +196,7 @@ async def _run(
     if given.deadline is None and (seconds := node.max_deadline) and seconds < (limits.deadline or 0):
         limits = replace(limits, deadline=seconds)
     on_output = options.pop("on_output", None)
+    typed = options.get("typed")
     apply_pool_processes(options)
     if "shell" in options or "cwd" in options:
         source = _apply_shell_options(source, options)
@@ -216,7 +222,7 @@ async def _run(
     running.flush_output()
     if info is not None and is_timeout(reason):
         errors += timeout_note(info, 0.0)
-    return Result(
+    result = Result(
         stdout_bytes=bytes(output),
         stderr_bytes=bytes(errors),
         reason=reason,
@@ -225,6 +231,7 @@ async def _run(
         memory=info.memory if info is not None else 0,
         seconds=time.monotonic() - started,
     )
+    return typed_result(result, typed) if typed else result
 
 
 def _apply_shell_options(
@@ -251,8 +258,8 @@ async def _start_program(
     # Use a list to pop every option: `any` over a generator would stop at the first one that is set.
     if any([options.pop(name, None) for name in _SOURCE_ONLY_ARGUMENTS]):  # noqa: C419
         raise LocalError(
-            "`values`, `files`, `packages` and `imports` can only be used with Python source: give other "
-            "programs their input through command-line arguments, `stdin` or `dirs`"
+            "`typed`, `values`, `files`, `packages` and `imports` can only be used with Python source: give "
+            "other programs their input through command-line arguments, `stdin` or `dirs`"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
     spawn = node.spawn_run if on_output is None else node.spawn_streamed_run
@@ -280,10 +287,12 @@ async def _start_snippet(
     _add_compression(" ".join((source, *fields["fetch"])) if "fetch" in fields else source, options)
     if any(map(options.get, _REQUEST_ARGUMENTS)) or (fields and not _FAST_FLAGS.issuperset(fields)):
         request = await initial_request(token, options, account := served_account(node))
-        request = old_guests.translate({**request, **fields, "source": str(source)})
-        content = await encode_inputs(request, account)
+        request = {**request, **fields, "source": str(source)}
+        if options.pop("typed", None):
+            request = typed_request(request)
+        content = await encode_inputs(old_guests.translate(request), account)
     else:
-        for name in ("values", "files"):
+        for name in ("values", "files", "typed"):
             options.pop(name, None)
         options.setdefault("name", _PROGRAM_NAME)
         names: list[str] = []
@@ -441,7 +450,7 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     for name, what in (given or {}).items():
         capabilities[name] = held = as_capability(what)
         if isinstance(held, HostObject | HostObject_Server) or (
-            type(held) is PlainClient and name.isidentifier() and not hasattr(builtins, name)
+            type(held) in (PlainClient, TypedClient) and name.isidentifier() and not hasattr(builtins, name)
         ):
             if not name.isidentifier():
                 raise LocalError(f"invalid capability name {name!r}: it must be a Python identifier")

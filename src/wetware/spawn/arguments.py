@@ -102,6 +102,17 @@ def _is_dirs(given: object) -> bool:
     return True
 
 
+def _is_typed(given: object) -> bool:
+    from wetware.base.plain_values import HAS_NOTED_DECIMAL  # `ww run` starts without these
+    from wetware.spawn.received_values import is_named_class
+
+    if given is False:
+        HAS_NOTED_DECIMAL[0] = True
+    if not isinstance(given, list | tuple):
+        return given is None or isinstance(given, bool)
+    return all(map(is_named_class, given)) and 0 < len({each.__name__ for each in given}) == len({*given})
+
+
 def _object_or(expected: str, *kinds: type) -> Option:
     return Option(expected, lambda given: isinstance(given, kinds) or _is_object(given))
 
@@ -130,6 +141,9 @@ OPTIONS: Final[Mapping[str, Option]] = {
     "on_output": _CALLBACK,
     "timeout": _object_or("a duration", str, int, float),
     "values": Option("a mapping of names to plain data", _is_named),
+    "typed": Option(
+        "True, or a list of dataclasses, models, enums or named tuples with distinct names", _is_typed
+    ),
     "files": Option("a mapping of names to text or bytes", _is_named),
     "packages": Option("a list of requirements", lambda given: _is_list(given, (str, Path))),
     "imports": _STRINGS,

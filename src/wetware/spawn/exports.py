@@ -8,12 +8,15 @@ from typing import TYPE_CHECKING, Final
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained
+from wetware.base.typed_values.envelope import opened
 from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.proxy_method import method_of
+from wetware.spawn.received_values import receiving
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Collection
@@ -25,7 +28,7 @@ if TYPE_CHECKING:
         def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
 
 
-__all__ = ["PLAIN_CALLS", "Exports", "LocalExports", "PlainClient"]
+__all__ = ["PLAIN_CALLS", "Exports", "LocalExports", "PlainClient", "TypedClient"]
 
 _ERRORS: Final = {
     kind.__name__: kind
@@ -45,6 +48,12 @@ class PlainClient(Client):
 
     async def __call__(self, /, *args: object, **named: object) -> object:
         return await _call(self, "", *args, **named)
+
+
+class TypedClient(PlainClient):
+    """A `PlainClient` whose values keep their types: `await process.capability(TypedClient)`."""
+
+    __slots__ = ()
 
 
 class Exports(HostObject, PlainClient):
@@ -84,7 +93,8 @@ class LocalExports(HostObject_Server):
 
 
 async def _call(target: Client, method: str, /, *args: object, **named: object) -> object:
-    arguments = plain_data.encode_converted([args, named])
+    is_typed = IN_TYPED_SNIPPET[0] or type(target) is TypedClient
+    arguments = encode_typed_call(args, named) if is_typed else plain_data.encode_converted([args, named])
     end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
     if type(end) is LocalCap and isinstance(end.server, LocalExports):
         fields = await end.server.call_here(method, arguments)
@@ -97,9 +107,10 @@ async def _call(target: Client, method: str, /, *args: object, **named: object) 
             ) from None
         fields = {"result": reply.result, "raised": reply.raised, "message": reply.message}
     if raised := fields.get("raised"):
-        raise _ERRORS.get(raised, RemoteError)(fields.get("message"))
+        raise _ERRORS.get(raised, RemoteError)(explained(fields.get("message", "")))
     try:
-        return await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
+        result = await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
+        return await in_steps(receiving(opened(result)), len(fields["result"])) if is_typed else result
     except ValueError as error:  # it must not pass for the function's own error
         raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None
 

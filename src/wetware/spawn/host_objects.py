@@ -39,6 +39,8 @@ from wetware.base.allowance import UsageLimiter
 from wetware.base.plain_steps import SMALL_BYTES, decoding, encode_or_copy
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
+from wetware.base.typed_values.calls import take_shape, unpacking_arguments
+from wetware.base.typed_values.packing import pack
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
@@ -46,7 +48,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.error_messages import shown_message
-from wetware.spawn.exports import PlainClient
+from wetware.spawn.exports import PlainClient, TypedClient
 from wetware.spawn.offered_methods import offered_methods
 from wetware.spawn.spec import capability_of
 from wetware.spawn.typed import (
@@ -60,6 +62,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
 
     from wetware.base.steps import Steps
+    from wetware.base.typed_values.envelope import Packed
     from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.typed import Arguments
 
@@ -162,7 +165,7 @@ def _export(
             f"cannot grant a {type(target).__name__} here: pass it directly to wetware.run, a Sandbox or a "
             "BlockingClient, or use its async form from wetware.connect"
         )
-    if type(target) is PlainClient:  # only its `__call__` would be found
+    if type(target) in (PlainClient, TypedClient):  # only its `__call__` would be found
         raise LocalError("cannot export a capability again: grant it as it is, or restrict it with `leash`")
     methods: dict[str, Callable[..., Any]] = {}
     if call_in not in (None, "thread"):
@@ -350,10 +353,15 @@ class _ExportedObject(HostObject_Server):
                 )
                 if must_wait or len(arguments) > SMALL_BYTES:
                     steps = _reading(function, arguments)
-                    (args, kwargs), size = await self._read(steps, len(arguments), call, must_wait)
+                    (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
-                    args, kwargs = plain_data.decode(bytes(arguments))
-                    if not are_exact_arguments(declaration, args, kwargs):
+                    args, kwargs = sent = plain_data.decode(bytes(arguments))
+                    packed = take_shape(sent) if kwargs else None
+                    is_typed = packed is not None
+                    if packed is not None and packed.shape is not None:
+                        typed = _reading_typed(function, packed)
+                        (args, kwargs), size = await self._read(typed, len(arguments), call, must_wait)
+                    elif not are_exact_arguments(declaration, args, kwargs):
                         converting = converting_arguments(function, (args, kwargs))
                         args, kwargs = await self._read(converting, len(arguments), call, must_wait)
                 for allowance in self.allowances:
@@ -384,7 +392,11 @@ class _ExportedObject(HostObject_Server):
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
-            if isinstance(copied := encode_or_copy(result, declaration.result), bytes):
+            if is_typed:
+                copied = encode_or_copy(pack(result, declaration.result).sealed(), is_converted=True)
+            else:
+                copied = encode_or_copy(result, declaration.result)
+            if isinstance(copied, bytes):
                 return {"result": copied}
             del args, kwargs, result  # only the copy is charged
             with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
@@ -441,12 +453,25 @@ def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, ha
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
 
 
-def _reading(function: Callable[..., Any], arguments: bytes | memoryview) -> Steps[tuple[Arguments, int]]:
-    """Return a call's checked arguments, and their memory beyond what their message pays for."""
+def _reading(
+    function: Callable[..., Any], arguments: bytes | memoryview
+) -> Steps[tuple[Arguments, int, bool]]:
+    """Return a call's checked arguments, their memory beyond their message, and whether it is typed."""
     sent = yield from decoding(arguments)
     size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
+    packed = take_shape(sent)
+    converted, built = (
+        yield from _reading_typed(function, packed)
+        if packed
+        else with_built_size(converting_arguments(function, sent))
+    )
+    return converted, max(0, size + built - len(arguments)), packed is not None
+
+
+def _reading_typed(function: Callable[..., object], packed: Packed) -> Steps[tuple[Arguments, int]]:
+    sent, unpacked = yield from unpacking_arguments(packed)
     converted, built = yield from with_built_size(converting_arguments(function, sent))
-    return converted, max(0, size + built - len(arguments))
+    return converted, unpacked + built
 
 
 @coroutine

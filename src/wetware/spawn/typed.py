@@ -19,6 +19,7 @@ import types
 import typing
 from functools import lru_cache, partial
 from itertools import repeat
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -31,10 +32,14 @@ from wetware.base.declared_fields import (
     mentions,
     sent_fields,
     unaliased,
+    written_hints,
 )
 from wetware.base.plain_data import collision_counter
 from wetware.base.plain_values import to_sendable
 from wetware.base.steps import finish
+from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, is_bounded
+from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name
+from wetware.spawn.decorated import open_signature, supplied_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -45,14 +50,16 @@ if TYPE_CHECKING:
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
 __all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
-__all__ += ["annotated_function", "signature_and_hints", "with_built_size"]
+__all__ += ["annotated_function", "converting_each", "signature_and_hints", "with_built_size"]
 
 
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
+_PLAIN_TYPES: Final = _SCALAR_TYPES | {list, dict, type(None)}
+_COLLECTION_TYPES: Final = (tuple, set, frozenset)
 _SCALARS_PER_VALUE: Final = 32
 """So many scalars of the right type count as one value of a step."""
 _MAX_COLLISIONS_PER_ITEM: Final = 128
-_MAX_DECIMAL_DIGITS: Final = 4300
+_MAX_DECIMAL_DIGITS: Final = MAX_TEXT_LENGTH
 _BYTES_PER_BUILT_VALUE: Final = 256
 _MAX_TEXT_LENGTH: Final = 4096
 _MAX_MODEL_VALUES: Final = 1 << 14
@@ -168,7 +175,7 @@ def _binding(
         kind = declared.get(name, Any)
         match signature.parameters[name].kind:
             case inspect.Parameter.VAR_POSITIONAL:
-                bound.arguments[name] = tuple((yield from _convert_each(value, repeat(kind), name)))
+                bound.arguments[name] = tuple((yield from converting_each(value, repeat(kind), name)))
             case inspect.Parameter.VAR_KEYWORD:
                 for key, item in value.items():
                     value[key] = yield from _convert_to_type(item, kind, key)
@@ -184,10 +191,7 @@ def signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
     is_cacheable = inspect.isfunction(key) or type(key) is partial
     found = cache.get(key) if is_cacheable else None
     if found is None:
-        signature, hints = declaration_of_partial(function) or (
-            inspect.signature(function),
-            _type_hints(function),
-        )
+        signature, hints = declaration_of_partial(function) or _declaration_of_function(function)
         is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
         positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
         annotated = annotated_function(function)
@@ -227,7 +231,7 @@ def declaration_of_partial(function: object) -> tuple[inspect.Signature, dict[st
     if (flat := _flattened(function)) is None:
         return None
     try:
-        signature = inspect.signature(flat)
+        signature = inspect.signature(_with_open_signature(flat))
     except ValueError:  # some built-in functions have none
         return inspect.signature(flat.__call__), {}
     parameters = [each for each in signature.parameters.values() if each.name not in flat.keywords]
@@ -235,22 +239,37 @@ def declaration_of_partial(function: object) -> tuple[inspect.Signature, dict[st
     return signature.replace(parameters=parameters), hints_of(target)
 
 
+def _with_open_signature(flat: partial[object]) -> partial[object]:
+    """Return a `partial` for inspection, whose function lacks the parameters that its decorators supply."""
+
+    def declaration() -> object: ...
+
+    vars(declaration)["__signature__"] = open_signature(flat.func)
+    return partial(declaration, *flat.args, **flat.keywords)
+
+
 def check_not_fixed(function: object, named: Mapping[str, object]) -> None:
-    """Raise `TypeError` if a call would replace a keyword of a `partial`, which may say whose data to use."""
+    """Raise `TypeError` if a call would replace what a `partial` or a decorator supplies, such as a user."""
+    if not named:
+        return
     flat = _flattened(function)
-    for name in flat.keywords if flat else ():
+    for name in (*flat.keywords, *supplied_names(flat.func)) if flat else supplied_names(function):
         if name in named:
             raise TypeError(f"the host has fixed the argument {name!r}: leave it out")
 
 
-def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
+def _declaration_of_function(function: Callable[..., object]) -> tuple[inspect.Signature, dict[str, object]]:
+    """Return the parameters that a caller sets, and the hints. Only theirs must be resolved."""
+    signature = open_signature(function)
     target = function if inspect.isroutine(function) else type(function).__call__
-    try:
-        return typing.get_type_hints(target, include_extras=True)
-    except NameError as error:  # a type imported only under TYPE_CHECKING
-        raise TypeError(
-            f"a type hint of the host's function cannot be resolved at run time: {error}"
-        ) from None
+    hints = hints_of(target)
+    for name, hint in written_hints(target).items():
+        if name in signature.parameters and name not in hints:
+            raise TypeError(
+                f"a type hint of the host's function cannot be resolved at run time: {name}: {hint}; "
+                "import it outside `if TYPE_CHECKING`"
+            )
+    return signature, hints
 
 
 def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
@@ -268,7 +287,7 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     if type(kind) is types.GenericAlias:
         origin, inner = kind.__origin__, kind.__args__
         if origin is list and inner and type(value) is list:
-            return (yield from _convert_each(value, repeat(inner[0]), name))
+            return (yield from converting_each(value, repeat(inner[0]), name))
     else:
         origin, inner = (None, ()) if type(kind) is type else (typing.get_origin(kind), typing.get_args(kind))
     if origin in {typing.Union, types.UnionType}:
@@ -296,6 +315,13 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
         if (meant := unaliased(kind)) is not kind:
             return (yield from _convert_to_type(value, meant, name))
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
+    if type(value) not in _PLAIN_TYPES:  # from a typed call
+        if type(value) in _COLLECTION_TYPES or type(value) is Row:
+            if not hasattr(concrete, "_fields") and _holds_items(value, concrete):
+                return (yield from _convert_collection(value, concrete, inner, name))
+        elif type(value) is concrete or _is_subtype(value, concrete):
+            return value
+        value = _data_for(value, concrete)
     if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
     if issubclass(concrete, enum.Enum):
@@ -326,7 +352,45 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     return value
 
 
-def _convert_each(values: Iterable[object], kinds: Iterable[object], name: str) -> Steps[list[object]]:
+def _holds_items(value: object, concrete: type) -> bool:
+    return concrete in (list, *_COLLECTION_TYPES) or (
+        concrete.__module__ == "collections.abc" and isinstance(value, concrete)
+    )
+
+
+def _is_subtype(value: object, concrete: type) -> bool:
+    """Return whether a value can stand for its base class. A `datetime` cannot be compared with a `date`."""
+    return concrete in type(value).__mro__ and concrete.__name__ not in ("date", "tuple")
+
+
+def _convert_collection(
+    value: Iterable[object], concrete: type, inner: tuple[object, ...], name: str
+) -> Steps[object]:
+    """Check the items of a tuple or a set, which keeps its class if the type hint allows that."""
+    if isinstance(value, concrete) and not inner:
+        return value
+    if concrete not in (list, *_COLLECTION_TYPES):
+        concrete = tuple if isinstance(value, tuple) else type(value)
+        inner = (inner[0], ...)
+    return (yield from _convert_items(list(value), concrete, inner, name))
+
+
+def _data_for(value: object, concrete: type) -> object:
+    """Return the data from which a declared class is built, for a value that has another one."""
+    if isinstance(value, Record | EnumMember):
+        return value.__plain__()
+    if isinstance(value, Row) and not issubclass(concrete, tuple):
+        return value._asdict()
+    if isinstance(value, PurePath) and issubclass(concrete, PurePath):
+        return str(value)
+    is_number = type(value).__module__ == "numpy" and type(value).__name__ != "ndarray"
+    if (is_number and concrete in _SCALAR_TYPES) or _is_listed(concrete):
+        return to_sendable(value)
+    return value
+
+
+def converting_each(values: Iterable[object], kinds: Iterable[object], name: str) -> Steps[list[object]]:
+    """Convert each value to its type. Raises like `bind`."""
     converted: list[object] = []
     for value, kind in zip(values, kinds, strict=False):
         if type(value) is kind and kind in _SCALAR_TYPES:
@@ -431,7 +495,7 @@ def _build(value: object, kind: Any, name: str) -> Steps[object]:
     if not isinstance(value, list | tuple) or len(value) > len(kind._fields):
         raise TypeError(f"{name} must be a list of {', '.join(kind._fields)}")
     hints = [_field_types(kind).get(field, Any) for field in kind._fields]
-    items = yield from _convert_each(value, hints, name)
+    items = yield from converting_each(value, hints, name)
     return kind(*items)
 
 
@@ -439,7 +503,9 @@ def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
     """Convert a model's fields before it validates them, because pydantic does not bound what it builds."""
     seen = [value] if conversion_of(kind) == "model" else []  # a dataclass has never had this limit
     for each in seen:
-        if isinstance(each, list | tuple | dict):
+        if isinstance(each, Record | EnumMember):
+            seen.append(each.__plain__())
+        elif isinstance(each, list | tuple | dict | set | frozenset):
             if len(seen) + len(each) > _MAX_MODEL_VALUES:
                 raise TypeError(f"{name} has more than {_MAX_MODEL_VALUES} values: send it in parts")
             seen.extend(each.values() if isinstance(each, dict) else each)
@@ -477,11 +543,11 @@ def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
         else:
             # Rounding or printing 1e999999999 takes gigabytes, and NaN makes comparisons raise.
             wanted = f"that is finite, with at most {_MAX_DECIMAL_DIGITS} digits, or the text of one"
-            if type(name) is _ModelPart and type(value) in {int, float}:
+            if type(value) is int or (type(name) is _ModelPart and type(value) is float):
                 value = str(value)
             if isinstance(value, str) and len(value) <= _MAX_DECIMAL_DIGITS:
                 number = kind(value)
-                if number.is_finite() and abs(number.adjusted()) <= _MAX_DECIMAL_DIGITS:
+                if is_bounded(number):
                     return number
     raise TypeError(f"{name} must be a {kind.__name__} {wanted}")
 
@@ -509,7 +575,10 @@ def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) ->
     if type(value) is int:  # the same for an annotated `int`
         kinds = tuple(sorted(kinds, key=lambda kind: getattr(kind, "__origin__", None) is not int))
     cause, is_optional = None, len(kinds) == 2 and type(None) in kinds
-    for kind in _plain_types_first(kinds):
+    ordered: Iterable[Any] = _plain_types_first(kinds)
+    if type(value) not in _PLAIN_TYPES:  # a `Dog` must not become a `Cat` with the same fields
+        ordered = sorted(ordered, key=lambda kind: getattr(kind, "__name__", "") != class_name(value))
+    for kind in ordered:
         try:
             return (yield from _convert_to_type(value, kind, name))
         except ConstraintError as error:
@@ -559,8 +628,8 @@ def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], nam
     if concrete is tuple and inner and inner[-1] is not Ellipsis:
         if len(inner) != len(value):
             raise TypeError(f"{name} must have {len(inner)} items, not {len(value)}")
-        return tuple((yield from _convert_each(value, inner, name)))
-    items = (yield from _convert_each(value, repeat(inner[0]), name)) if inner else value
+        return tuple((yield from converting_each(value, inner, name)))
+    items = (yield from converting_each(value, repeat(inner[0]), name)) if inner else value
     if concrete in {set, frozenset}:
         return concrete((yield from _to_set(items, name)))
     return tuple(items) if concrete is tuple else items
@@ -615,4 +684,4 @@ def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
 
 def _type_error(value: Any, kind: Any, name: str) -> TypeError:
     wanted = kind.__name__ if isinstance(kind, type) and not typing.get_args(kind) else str(kind)
-    return TypeError(f"{name} must be {wanted}, not {type(value).__name__}")
+    return TypeError(f"{name} must be {wanted}, not {class_name(value)}")

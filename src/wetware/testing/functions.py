@@ -7,11 +7,14 @@ import inspect
 import math
 import time
 from collections import deque
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Unpack
 
+from wetware.base.typed_values.envelope import opened
 from wetware.errors import LocalError
 from wetware.sandbox.function_source import last_function_name, source_of
+from wetware.sandbox.result import replaced
+from wetware.spawn.received_values import received
 from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.function_step import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET
@@ -79,7 +82,10 @@ async def run_function(
     if isinstance(function, str):
         source, name = function, last_function_name(function)
     elif inspect.isfunction(function):
-        source, name = source_of(function, [*variables, *BUILT_IN_NAMES]), function.__name__
+        source, name = (
+            source_of(function, [*variables, *BUILT_IN_NAMES], typed=spec.get("typed")),
+            function.__name__,
+        )
     else:
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
     if isinstance(answers, str | dict):
@@ -129,6 +135,7 @@ class _Driver:
         while result.ok and isinstance(result.value, dict):
             if result.value.get("done"):
                 successor = result.value.get("successor")
+                successor = successor and [received(opened(each)) for each in successor]
                 result = await self._step(RESULT_SNIPPET, {})
                 break
             self._report = PendingWaitsReport.parse(result.value)
@@ -145,7 +152,7 @@ class _Driver:
                 f"the function has ended without using {len(self._answers)} of the `answers`: "
                 f"it asked {list(self._questions.values())}"
             )
-        whole = replace(result, stdout_bytes=bytes(self._stdout), stderr_bytes=bytes(self._stderr))
+        whole = replaced(result, stdout_bytes=bytes(self._stdout), stderr_bytes=bytes(self._stderr))
         return FunctionRun(whole, list(self._questions.values()), self._skipped, successor)
 
     async def _step(self, source: str, values: dict[str, object]) -> Result:

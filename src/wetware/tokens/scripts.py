@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.limit_table import DEFAULTS, parse_limits, resolve
@@ -12,6 +11,7 @@ from wetware.host.run_clock import RunClock, elapsed_cap
 from wetware.process.reasons import DEADLINE, Limit
 from wetware.process.stimuli import Kill
 from wetware.sandbox.agent_limits import AGENT_LIMITS
+from wetware.sandbox.result import replaced
 from wetware.sandbox.run import run_observed
 from wetware.sandbox.running import ActiveRun, EndedRun
 from wetware.wasm.limits import Limits
@@ -92,9 +92,9 @@ async def run_on_clock(
             clock.close()
     for clock in clocks:
         if isinstance(result.reason, Limit) and result.reason.which == DEADLINE:
-            result = replace(result, reason=clock.verdict())
+            result = replaced(result, reason=clock.verdict())
         if clock.waited:
-            result = replace(result, seconds=result.seconds - clock.waited)
+            result = replaced(result, seconds=result.seconds - clock.waited)
     return result
 
 

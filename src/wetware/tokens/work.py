@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from wetware.errors import LocalError
 from wetware.leashes.approvals.server import QUESTIONS_GRANT, RemoteQuestions
 from wetware.leashes.approvals.sources import AddresseeFilter
+from wetware.sandbox.result_values import plain_field
 from wetware.schema.questions_capnp import Questions
 from wetware.tokens.errors import NotFoundError
 
@@ -124,5 +125,5 @@ class TokenWork:
 def _describe(result: JobResult | None) -> dict[str, object] | None:
     if result is None:
         return None
-    fields = {name: getattr(result, name) for name in ("ok", "value", "value_repr", "stdout", "stderr")}
+    fields = {name: plain_field(result, name) for name in ("ok", "value", "value_repr", "stdout", "stderr")}
     return {**fields, "reason": str(result.reason), "files": dict(result.files)}

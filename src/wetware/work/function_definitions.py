@@ -77,7 +77,7 @@ def build_definition(
         reject_file_name(source, accepts_path=False)
         called, offset = last_function_name(function), 0
     else:
-        source, called = source_of(function, variables), function.__name__
+        source, called = source_of(function, variables, typed=spec.get("typed")), function.__name__
         filename = filename or function.__code__.co_filename
         # `source_of` puts one line before an indented function.
         offset = function.__code__.co_firstlineno - 1 - source.startswith("if ")

@@ -9,6 +9,7 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from wetware.base import plain_data
+from wetware.base.typed_values.envelope import Packed
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
@@ -99,7 +100,7 @@ class FunctionQuestions:
         """Answer a question. Return False if it is no longer open."""
         async for store, wait in self._unanswered_questions():
             if wait.id == question:
-                content = plain_data.encode(answer, large_numbers=True)
+                content = plain_data.encode(Packed(answer).sealed(), large_numbers=True)
                 return await store_answer(store, wait.address, content, shown=wait, person=self._person)
         return False
 

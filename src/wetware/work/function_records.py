@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.typed_values.envelope import opened
 from wetware.errors import LocalError
 from wetware.kv.client import item_from_message
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
@@ -227,7 +228,7 @@ class StoredFunction:
             can_retry, missing = False, str(error)
         return FunctionDetails(
             function=origin.function,
-            arguments=given.arguments if given else None,
+            arguments=[opened(each).plain for each in given.arguments] if given else None,
             source=given.source if given else "",
             file=origin.file,
             first_line=origin.offset + 1,

@@ -29,7 +29,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import encoding
-from wetware.base.plain_values import to_sendable
 from wetware.base.steps import in_steps
 from wetware.base.units import format_duration
 from wetware.errors import LimitError, LocalError
@@ -83,6 +82,7 @@ from wetware.work.programs import packages_with_header
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
 from wetware.work.stored_spec import referenced_blobs
+from wetware.work.stored_values import stored_values
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -155,7 +155,7 @@ class Functions:
 
     Args:
         access: the connection to the account's work.
-        data_only: whether arguments and answers need no conversion, because they come from a guest.
+        data_only: whether arguments and answers come from a guest, and so are converted in its turns.
     """
 
     def __init__(self, access: Access, *, data_only: bool = False) -> None:
@@ -188,7 +188,7 @@ class Functions:
         Args:
             function: one of three things: a Python function (its source code is sent), source code (the last
                 function that it defines is called), or the name of a registered function.
-            *arguments: its arguments, as plain data.
+            *arguments: its arguments.
             name: the name of the new instance; by default, a generated unique name.
             execution_timeout: the maximum time from now until it ends, including all suspensions.
             filename: the file name that tracebacks show for source code.
@@ -210,7 +210,7 @@ class Functions:
             return await self.start_registered(function, *arguments, name=name)
         given, origin = build_definition(function, spec, "start", execution_timeout, filename, where)
         return await self._start(
-            replace(given, arguments=self._plain(*arguments)), origin, name, fetch=fetch_packages
+            await self._with_arguments(given, arguments), origin, name, fetch=fetch_packages
         )
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
@@ -219,7 +219,7 @@ class Functions:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
-        return await self._start(replace(found[0], arguments=self._plain(*arguments)), found[1], name)
+        return await self._start(await self._with_arguments(found[0], arguments), found[1], name)
 
     async def _warn_if_refused(self, given: FunctionDefinition) -> None:
         self._queue.warn(await self._access.refusal_reason({**given.spec, "where": given.where}))
@@ -234,8 +234,23 @@ class Functions:
             origin = replace(origin, code=given.code_version)
         return given, origin
 
-    def _plain(self, *values: object) -> list[object]:
-        return [*values] if self._data_only else [*map(to_sendable, values)]
+    async def _stored(
+        self, values: Sequence[object], typed: bool | Callable[[], Awaitable[bool]]
+    ) -> list[object]:
+        return await stored_values(
+            values, typed, served_account(self._access) or "" if self._data_only else None
+        )
+
+    async def _with_arguments(
+        self, given: FunctionDefinition, arguments: Sequence[object]
+    ) -> FunctionDefinition:
+        return replace(given, arguments=await self._stored(arguments, bool(given.spec.get("typed"))))
+
+    async def _is_typed(self, address: str) -> bool:
+        """Return whether the function that expects an answer has the option `typed`."""
+        key = f"{DEFINITION_PREFIX}{address.partition('/')[0]}"
+        found = await self._with_function_records(lambda store: store.get(key))
+        return found is not None and bool(FunctionDefinition.read(found.value).spec.get("typed"))
 
     async def _encode(self, value: object) -> bytes:
         """Encode plain data; in steps if it comes from an account's guest, because nothing changes that."""
@@ -471,13 +486,14 @@ class Functions:
         Args:
             address: the reply's address; or `NAME/N` for the Nth wait of the current instance of the function
                 with that name.
-            answer: plain data.
+            answer: the value that `expect` returns.
 
         Raises:
             LocalError: the function is no longer waiting for this answer, the answer was already given, or
                 there is no such function.
         """
-        store = partial(store_answer, address=str(address), content=await self._encode(*self._plain(answer)))
+        (stored,) = await self._stored([answer], partial(self._is_typed, str(address)))
+        store = partial(store_answer, address=str(address), content=await self._encode(stored))
         if "/" not in str(address):
             raise LocalError(
                 f"no function expects an answer at {address!r}: use an address, as in `state(name).asks`"

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.client import item_from_message
+from wetware.sandbox.result_values import packed_field
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 if TYPE_CHECKING:
@@ -58,10 +59,11 @@ def _with_builtin_errors(method: Callable[P, Awaitable[T]]) -> Callable[P, Await
 def _result_for_guest(done: JobResult | None) -> dict[str, Any] | None:
     if done is None:
         return None
-    fields = {
-        name: getattr(done, name) for name in ("key", "version", "begun", "ok", "value", "stdout", "stderr")
-    }
-    item = str(done.item) if isinstance(done.item, BlobCid) else done.item
+    fields = {name: getattr(done, name) for name in ("key", "version", "begun", "ok", "stdout", "stderr")}
+    for name in ("value", "item"):
+        packed = packed_field(done, name)  # only a typed call gets the shape
+        fields[name] = packed.plain if packed.shape is None else packed
+    item = str(fields["item"]) if isinstance(fields["item"], BlobCid) else fields["item"]
     fields |= {"value_repr": done.value_repr, "display": list(done.display), "files": dict(done.files)}
     fields["attempts"] = [attempt._asdict() for attempt in done.attempts]
     return {**fields, "item": item, "reason": str(done.reason)}

@@ -191,6 +191,7 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
                 *(stored.get("capabilities") or ()),
                 *(stored.get("grants") or ()),
             ],
+            typed=stored.get("typed"),
         )
         return source, ""
     if isinstance(program, str) and not _is_program_path(program):
@@ -201,10 +202,10 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
         return source, ""
     if not isinstance(program, str | Path | bytes):
         raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
-    if any(map(stored.get, ("values", "files", "packages", "imports"))):
+    if any(map(stored.get, ("typed", "values", "files", "packages", "imports"))):
         raise LocalError(
-            "`values`, `files`, `packages` and `imports` cannot be used with a program file or folder: "
-            "pass Python source"
+            "`typed`, `values`, `files`, `packages` and `imports` cannot be used with a program file or "
+            "folder: pass Python source"
         )
     if not isinstance(program, bytes) and not await asyncio.to_thread((path := Path(program)).is_dir):
         content = await asyncio.to_thread(_read_file, path)

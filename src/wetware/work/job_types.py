@@ -49,7 +49,7 @@ class Attempt(NamedTuple):
     error: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, repr=False, eq=False)
 class JobResult(Result):
     """The result of a job's last attempt, or of a durable function.
 

@@ -17,6 +17,7 @@ Tests: `tests/work/test_jobs.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import time
 from collections.abc import Mapping
@@ -26,16 +27,18 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.plain_steps import encoding
-from wetware.base.plain_values import to_sendable
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import Steps, finish, in_steps
+from wetware.base.typed_values.envelope import opened
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed
+from wetware.sandbox.result_values import packed_field
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
+from wetware.spawn.received_values import received
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (
@@ -89,6 +92,7 @@ from wetware.work.placement import stored_conditions
 from wetware.work.programs import check_packages_and_imports, packages_with_header, uses_wasi_http
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
+from wetware.work.stored_values import stored_values
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -231,6 +235,8 @@ class Jobs(PausableQueue, JobOutputs):
             cid = await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=self.name))
             use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
+        if "typed" in stored:
+            await self._warn_of_plain_items()
         self._program_just_set = True
         self.warn(await self._access.refusal_reason({**stored, "where": use.where}))
         while True:
@@ -307,13 +313,14 @@ class Jobs(PausableQueue, JobOutputs):
                 "where each KEY is the key of a job that this call adds"
             )
         own, records, contents = dict[str, dict[str, bytes]](), dict[str, Job](), dict[str, bytes]()
+        guest_of = getattr(self._access, "account", "") if self._data_only else None
+        converted = await stored_values(list(items.values()), self._is_typed, guest_of)
 
         def encoding_jobs() -> Steps[None]:
             for key, each in (files or {}).items():
                 own[key] = yield from validate_files(each)
                 yield 1
-            for position, (key, given) in enumerate(items.items()):
-                item = given if self._data_only else to_sendable(given)  # a guest sends plain data
+            for position, (key, item) in enumerate(zip(items, converted, strict=True)):
                 at = due + position * _DUE_TIME_STEP_SECONDS
                 job = records[key] = Job(item=item, priority=priority, due=at, group=groups.get(key, ""))
                 is_divided = self._data_only and isinstance(item, list | tuple | dict)
@@ -348,6 +355,22 @@ class Jobs(PausableQueue, JobOutputs):
             self._program_just_set = False
             await self.warn_if_waiting()
         return added
+
+    async def _is_typed(self) -> bool:
+        """Return whether the queue's program has the option `typed`."""
+        for item in (await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)).values():
+            with contextlib.suppress(LocalError):  # no node runs a program that it cannot read
+                return bool(QueueConfig.read(item.value).spec.get("typed"))
+        return False
+
+    async def _warn_of_plain_items(self) -> None:
+        """Warn if a queue that is about to become typed has items without their types."""
+        if not await self._is_typed() and ((await self._some_unfinished())[0] or await self.schedules()):
+            _log.warning(
+                "the waiting jobs and the schedules of %r were added without `typed`, so their items stay "
+                "plain data: remove them, and add them again",
+                self.name,
+            )
 
     async def _compute(self, steps: Steps[_T], size: int) -> _T:
         """Take steps only for a guest's jobs. A program could change its own items between two steps."""
@@ -442,12 +465,13 @@ class Jobs(PausableQueue, JobOutputs):
             ).ok:
                 check_not_too_new(item, runs.get(key))
                 before = read_attempt_history(runs.get(key), item.version)
-                job = Job(item=done.item, priority=before.priority, files=before.files, group=before.group)
+                given = packed_field(done, "item").sealed()
+                job = Job(item=given, priority=before.priority, files=before.files, group=before.group)
                 if job.files:
                     data_only = await self._access.blobs(partial(may_be_data_only, job.files))
                     job = replace(job, data_only=data_only)
-                if isinstance(done.item, BlobCid):
-                    job = replace(job, item=None, large=str(done.item))
+                if isinstance(given, BlobCid):
+                    job = replace(job, item=None, large=str(given))
                 gone = [
                     f"{kind}{key}"
                     for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
@@ -541,7 +565,7 @@ class Jobs(PausableQueue, JobOutputs):
             every=seconds,
             cron=normalize_cron_expression(cron),
             zone=zone_name,
-            item=to_sendable(item),
+            item=(await stored_values([item], self._is_typed, None))[0],
             priority=priority,
             group=group or "",
         )
@@ -572,7 +596,8 @@ class Jobs(PausableQueue, JobOutputs):
         found = {}
         for key, item in (await self._records_by_key(SCHEDULE_PREFIX)).items():
             try:
-                found[key] = Timetable.read(item.value)
+                times = Timetable.read(item.value)
+                found[key] = replace(times, item=received(opened(times.item)))
             except LocalError as error:
                 _log.warning("cannot read the schedule %r of %r: %s", key, self.name, error)
         return found

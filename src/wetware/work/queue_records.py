@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import logging
 import re
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
@@ -15,10 +14,13 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_BYTES, CompactedError, Item
+from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import unread_field
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result_and_blob
 from wetware.work.node.names import read_single_file_blob
+from wetware.work.results import read_value
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -203,9 +205,8 @@ class QueueRecords:
         result, cid = read_result_and_blob(key, version, content, attempts)
         if cid:
             found = plain_data.decode(await self._access.blobs(partial(read_single_file_blob, cid)))
-            return replace(
-                result, value=found["value"], display=found["display"], files=found.get("files", {})
-            )
+            value = unread_field(result) if found["value"] is None else read_value(found["value"])
+            return replaced(result, value=value, display=found["display"], files=found.get("files", {}))
         return result
 
     async def _load_result_with_attempts(self, done: Item, runs: Item | None) -> JobResult:

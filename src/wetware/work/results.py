@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from wetware.base import plain_data
 from wetware.base.plain_steps import encoding
 from wetware.base.steps import in_steps
-from wetware.base.versions import readable_fields
+from wetware.base.typed_values.envelope import is_envelope, opened
+from wetware.base.versions import Version, readable_fields, with_version
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
+from wetware.sandbox.result_values import DroppedValue, TypedValue, dropped_note, packed_field
 from wetware.schema.process_capnp import ExitReason as WireReason
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.process_info import exit_reason_fields, reason_of
@@ -34,6 +36,7 @@ __all__ = [
     "encode_result_blob",
     "pack",
     "pack_result",
+    "read_value",
     "unpack",
 ]
 
@@ -44,6 +47,8 @@ MAX_INLINE_BYTES: Final = 256 * 1024
 _FORMAT_WITH_DISPLAY: Final = 2
 _FORMAT_WITH_BLOBS: Final = 3
 """The format numbers of results with images and with blobs. Older versions reject these formats."""
+_DROPPED_NOTE: Final = b"warning: the result's value was not stored: "
+"""Starts the last line of `stderr`. Earlier versions would refuse a further field."""
 
 
 def _encode_reason(reason: ExitReason) -> bytes:
@@ -76,11 +81,12 @@ def pack(
     memory: int = 0,
     seconds: float = 0.0,
     large: str = "",
+    is_typed: bool = False,
 ) -> bytes:
     """Encode a result. A value or rich output that is too large is dropped, and the exit reason says so.
 
     `large` is the CID of the blob from `encode_result_blob`. An item that is stored as a blob is passed as a
-    `BlobCid`.
+    `BlobCid`. If the value `is_typed`, earlier versions refuse the result, instead of showing its envelope.
     """
     if not _clearly_fits_in_record(value, display):
         if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
@@ -90,25 +96,24 @@ def pack(
     blobs = {"large": large} if large else {}
     if isinstance(item, BlobCid):
         blobs["large_item"] = str(item)
-    return plain_data.encode(
-        {
-            "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else RECORD_FORMAT,
-            "reason": _ENCODED_SUCCESS if reason == _SUCCESS_REASON else _encode_reason(reason),
-            "item": None if isinstance(item, BlobCid) else item,
-            **blobs,
-            "begun": begun,
-            "stdout_bytes": stdout[-MAX_OUTPUT_BYTES:],
-            "stderr_bytes": stderr[-MAX_OUTPUT_BYTES:],
-            "value": value,
-            "value_repr": value_repr[:MAX_OUTPUT_BYTES],
-            **({"display": display} if display else {}),
-            **({"files": files} if files else {}),  # a field of `Result` that every reader accepts
-            "cpu": cpu,
-            "memory": memory,
-            "seconds": seconds,
-        },
-        large_numbers=True,
-    )
+    fields: dict[str, object] = {
+        "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else RECORD_FORMAT,
+        "reason": _ENCODED_SUCCESS if reason == _SUCCESS_REASON else _encode_reason(reason),
+        "item": None if isinstance(item, BlobCid) else item,
+        **blobs,
+        "begun": begun,
+        "stdout_bytes": stdout[-MAX_OUTPUT_BYTES:],
+        "stderr_bytes": stderr[-MAX_OUTPUT_BYTES:],
+        "value": value,
+        "value_repr": value_repr[:MAX_OUTPUT_BYTES],
+        **({"display": display} if display else {}),
+        **({"files": files} if files else {}),  # a field of `Result` that every reader accepts
+        "cpu": cpu,
+        "memory": memory,
+        "seconds": seconds,
+    }
+    needs = Version(0, 4) if is_typed or opened(item).shape is not None else None
+    return plain_data.encode(with_version(fields, needs), large_numbers=True)
 
 
 async def encode_result_blob(
@@ -157,7 +162,11 @@ async def pack_result(
         account: the account whose turns the encoding takes.
     """
     reason, large = result.reason, ""
-    parts: dict[str, Any] = {"value": result.value, "display": result.display, "files": dict(result.files)}
+    packed = packed_field(result)
+    stderr = result.stderr_bytes
+    if problem := dropped_note(result):
+        stderr += b"%b%b\n" % (_DROPPED_NOTE, problem.encode())
+    parts: dict[str, Any] = {"value": packed.sealed(), "display": result.display, "files": dict(result.files)}
     if part := await encode_result_blob(**parts, account=account):
         parts = {}
         try:
@@ -169,15 +178,21 @@ async def pack_result(
         item,
         begun=begun,
         stdout=result.stdout_bytes,
-        stderr=result.stderr_bytes,
+        stderr=stderr,
         value_repr=result.value_repr,
         cpu=result.cpu,
         memory=result.memory,
         seconds=result.seconds,
         large=large,
+        is_typed=packed.shape is not None,
         **parts,
     )
     return PackedResult(content, [str(cid) for cid in (large, isinstance(item, BlobCid) and item) if cid])
+
+
+def read_value(stored: object) -> object:
+    """Return what a `Result` holds for a stored value or item."""
+    return TypedValue(opened(stored)) if is_envelope(stored) else stored
 
 
 def unpack(content: bytes) -> dict[str, Any]:
@@ -190,6 +205,14 @@ def unpack(content: bytes) -> dict[str, Any]:
         raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)
+    found["item"] = read_value(found.get("item"))
+    found["value"] = read_value(found.get("value"))
+    if found["value"] is None and found.get("value_repr"):
+        _, note, problem = found["stderr_bytes"].rpartition(_DROPPED_NOTE)
+        if note:
+            found["value"] = DroppedValue(
+                "".join(filter(str.isprintable, problem[:300].decode(errors="replace")))
+            )
     encoded = found["reason"]
     found["reason"] = (
         _SUCCESS_REASON if encoded == _ENCODED_SUCCESS else reason_of(WireReason.read(encoded), "")

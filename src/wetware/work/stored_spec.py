@@ -9,7 +9,6 @@ from typing import Any, Final, TypedDict
 
 from wetware.base.keyword_arguments import check_names, to_seconds
 from wetware.base.limit_table import STORED_ZERO, LimitSpec
-from wetware.base.plain_values import to_sendable
 from wetware.base.renamed import rename_former_keys
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -19,6 +18,7 @@ from wetware.spawn.spec import IsolationMode
 from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
+from wetware.work.stored_values import for_program, stored_value
 
 __all__ = [
     "CommonWorkSpec",
@@ -73,12 +73,15 @@ class SourceWorkSpec(CommonWorkSpec, total=False):
 
     Attributes:
         values: global variables, by name.
+        typed: whether inputs, results and the values of calls keep their types. If a result cannot, the work
+            fails.
         files: in-memory files, by name.
         packages: the packages that the source may import.
         imports: modules to import in advance.
     """
 
     values: Mapping[str, object]
+    typed: bool
     files: Mapping[str, bytes | str]
     packages: Sequence[str]
     imports: Sequence[str]
@@ -106,8 +109,12 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     check_names(spec, declared, function, _FORMER_NAMES)
     check_values(spec)
     stored = {"patience" if name == "call_timeout" else name: value for name, value in spec.items()}
+    if not stored.get("typed"):
+        stored.pop("typed", None)  # earlier versions refuse the name, whatever its value
     if stored.get("values"):
-        stored["values"] = {name: to_sendable(value) for name, value in stored["values"].items()}
+        stored["values"] = {
+            name: stored_value(value, typed="typed" in stored) for name, value in stored["values"].items()
+        }
     split_grants(stored)
     _check_storable(stored)
     if not stored.get("cap_store"):
@@ -162,7 +169,10 @@ def read_stored_spec(stored: Mapping[str, object], declared: type) -> dict[str, 
                 f"this kind of work cannot take `{name!s:.60}` as an argument: submit it again without that"
             )
     check_stored_values(stored)
-    return {name: value for name, value in stored.items() if value is not None}
+    spec = {name: value for name, value in stored.items() if value is not None}
+    if isinstance(values := spec.get("values"), dict):
+        spec["values"] = {name: for_program(each, spec) for name, each in values.items()}
+    return spec
 
 
 def check_stored_values(stored: Mapping[str, Any]) -> None:
@@ -198,6 +208,8 @@ def _check_storable(stored: Mapping[str, Any]) -> None:
         given = stored.get(name) or ()
         if not isinstance(given, list | tuple) or not all(isinstance(each, str) for each in given):
             raise LocalError(f"invalid {name} {given!r:.60}: use a list of strings")
+    if not isinstance(stored.get("typed"), bool | None):
+        raise LocalError("classes cannot be stored: use typed=True, and name them in a result's `value_as`")
     if stored.get("executor") == "all":
         raise LocalError("invalid executor 'all': use True or 'cluster'")
     if not isinstance(stored.get("cap_store"), bool | None):

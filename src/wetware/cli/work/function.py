@@ -25,6 +25,7 @@ from wetware.cli.work.function_table import FunctionTable
 from wetware.cli.work.job import attempt_tables
 from wetware.cli.work.listing import list_work, with_node_names
 from wetware.cli.work.options import no_fetch_option, read_input, source_options, source_spec
+from wetware.sandbox.result_values import plain_field
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -263,9 +264,9 @@ def show(*, name: str, wait: bool, **options: Any) -> Result:
         fields, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
         if (result := await functions.result(name)) is not None:
             stdout, stderr = result.stdout, result.stderr
-            value = result.value_repr or ("" if result.value is None else repr(result.value))
+            value = result.value_repr or ("" if plain_field(result) is None else repr(plain_field(result)))
             fields |= {
-                "value": _json_value_or_none(result.value),
+                "value": _json_value_or_none(plain_field(result)),
                 "value_repr": value,
                 "files": sorted(result.files),
             }

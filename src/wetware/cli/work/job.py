@@ -37,6 +37,7 @@ from wetware.cli.work.options import (
     source_spec,
 )
 from wetware.errors import LocalError
+from wetware.sandbox.result_values import dropped_note, plain_field
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 
 if TYPE_CHECKING:
@@ -286,14 +287,14 @@ class JobDetails(SilentResult):
         ]
         if result is not None:
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
-            rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
-            rows += [("files", files)]
+            rows += [("end", str(result.reason)), ("value", result.value_repr or repr(plain_field(result)))]
+            rows += [("not stored", dropped_note(result)), ("files", files)]
         return [Fields([row for row in rows if row[1]]), *attempt_tables(state.attempts)]
 
     def to_json(self) -> dict[str, object]:
         """Return the job as JSON. Bytes in the value become `{"$bytes": BASE64}`."""
         state, result = self.state, self.result
-        value = plain_data.encode(result and result.value, large_numbers=True)
+        value = plain_data.encode(result and plain_field(result), large_numbers=True)
         return {
             "key": state.key,
             "group": state.group or None,
@@ -302,6 +303,7 @@ class JobDetails(SilentResult):
             "attempts": [each._asdict() for each in state.attempts],
             "reason": state.reason and {**state.reason.to_dict(), "text": str(state.reason)},
             "value": json.loads(value, parse_constant=str),
+            "value_not_stored": (result and dropped_note(result)) or None,
             "files": {name: len(data) for name, data in (result.files if result else {}).items()},
         }
 

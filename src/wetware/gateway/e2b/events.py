@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.agents.answers import as_shown, format_value
 from wetware.sandbox.result import ExceptionInfo
+from wetware.sandbox.result_values import plain_field
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -101,16 +102,17 @@ def _parse_traceback(text: str) -> ExceptionInfo | None:
 
 def _results(result: Result) -> list[Event]:
     events = [_display_event(each) for each in result.display]
+    value = plain_field(result)
     # E2B gives a string without its quotes.
-    text = result.value if isinstance(result.value, str) and not result.value_repr else format_value(result)
+    text = value if isinstance(value, str) and not result.value_repr else format_value(result)
     if text:
         # A value with a rich form, such as a table, has also been displayed.
-        if not (events and result.value is None):
+        if not (events and value is None):
             events.append({"type": "result"})
         events[-1].update(text=text, is_main_result=True)
-        if isinstance(result.value, dict | list):
+        if isinstance(value, dict | list):
             with contextlib.suppress(ValueError, TypeError, RecursionError):  # the text remains
-                events[-1]["json"] = _strict_json(result.value)
+                events[-1]["json"] = _strict_json(value)
     return events
 
 

@@ -34,6 +34,7 @@ from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError,
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet
+from wetware.sandbox.result_values import dropped_note, plain_field
 from wetware.sandbox.running import end_of_output
 from wetware.sandbox.session.place import Then
 from wetware.schema import kept_capnp as wire
@@ -489,7 +490,14 @@ def _bounded(what: str, parts: Iterable[memoryview], allowed: int) -> Iterator[b
 
 async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.Outcome_Fields:
     error = result.error and asdict(result.error)
-    shown = {"value": result.value, "repr": result.value_repr, "error": error, "display": result.display}
+    shown = {
+        "value": plain_field(result),
+        "repr": result.value_repr,
+        "error": error,
+        "display": result.display,
+    }
+    if problem := dropped_note(result):
+        shown["dropped"] = problem
     files: list[wire.File_Fields] = []
     left = _MAX_RESULT_FILE_BYTES
     for name, content in result.files.items():

@@ -28,6 +28,7 @@ from wetware.sandbox.step_limits import checked_step_limits, step_values
 from wetware.sandbox.step_meter import StepMeter
 from wetware.sandbox.step_runner import StepRunner
 from wetware.sandbox.tracing import trace_calls
+from wetware.sandbox.typed_runs import sealed_values
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -104,7 +105,8 @@ class Launcher:
 
     def _spawn_options(self) -> dict[str, object]:
         options = {
-            key: self.spec.get(key) for key in self.spec.keys() - {"step_limits", "installable", "call_in"}
+            key: self.spec.get(key)
+            for key in self.spec.keys() - {"step_limits", "installable", "call_in", "typed"}
         }
         apply_pool_processes(options)
         return options
@@ -205,6 +207,8 @@ class Launcher:
     ) -> dict[str, object]:
         """Move the inputs from the options of the spawn into the first request."""
         request = await initial_request(new_token(), options, served_account(self.node))
+        if self.spec.get("typed"):
+            request |= {"values": {}, "typed_values": sealed_values(request["values"])}
         first = guest.first_request(request, is_new=resumed is None)
         if self._installer is not None:  # only now, so that it does not become a variable
             granted = cast("dict[str, object]", options["capabilities"])

@@ -21,7 +21,6 @@ import contextlib
 import logging
 import math
 import time
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.uninterrupted import uninterrupted
@@ -30,7 +29,8 @@ from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.sandbox.core.lifecycle import Action, Activity, Lifecycle, Save, Saving, State
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.old_guests import PACKAGES_SOURCE
-from wetware.sandbox.result import Result
+from wetware.sandbox.result import Result, replaced
+from wetware.sandbox.result_values import plain_field
 from wetware.sandbox.session.launcher import Launched, Origin
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
@@ -224,7 +224,7 @@ class SessionOwner:
         await self.place.confirm(result.reason)
         packages = running.steps.streams.reply.get("restart")
         if is_restart and running.steps.ended is None:
-            packages = result.value or []
+            packages = plain_field(result) or []
             result = Result(stdout_bytes=b"", stderr_bytes=b"", reason=Exited(0), files=result.files)
         if packages is None and running.steps.ended is None:
             return result
@@ -235,7 +235,7 @@ class SessionOwner:
         text = f"cannot restart the interpreter, because {problem}\n"
         if on_output is not None:
             on_output(text)
-        return replace(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
+        return replaced(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
 
     # --- the end of an interpreter
     async def _restart(self, packages: object) -> str:

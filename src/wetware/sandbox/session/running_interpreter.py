@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -24,6 +24,7 @@ from wetware.sandbox.core.lifecycle import END_SECONDS
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
 from wetware.sandbox.replies import encode_request
+from wetware.sandbox.result import replaced
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.sandbox.running import wait_for_delivery
 from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS
@@ -195,7 +196,7 @@ class RunningInterpreter:
         # A template's output is streamed by its position, which that of the start-up would shift.
         if startup is None or (startup.ok and self.requirements is None):
             return result
-        return replace(  # such as a warning about a preloaded module
+        return replaced(  # such as a warning about a preloaded module
             result,
             stdout_bytes=startup.stdout_bytes + result.stdout_bytes,
             stderr_bytes=startup.stderr_bytes + result.stderr_bytes,

@@ -24,6 +24,9 @@ import random
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
 from wetware.base import plain_data
+from wetware.base.declared_fields import declared_for
+from wetware.base.typed_values.envelope import Typed, opened
+from wetware.base.typed_values.packing import pack
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.wire.reader import StructReader
@@ -31,6 +34,8 @@ from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
 from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
+from wetware.spawn.arguments import check_values
+from wetware.spawn.received_values import as_declared, received
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -45,6 +50,8 @@ T = TypeVar("T")
 _PLAIN_KINDS = (dict, list, tuple, int, float, bool)
 _MAX_PLAIN_BYTES = 1 << 20
 """Plain data is decoded in one step, which blocks the receiver and can multiply its size."""
+_TYPED_MARK = b"T"
+"""Starts a typed value. It is not JSON, so a receiver without the option refuses the value."""
 
 
 class ChannelClosedError(ClosedError):
@@ -58,31 +65,41 @@ class Channel(Generic[T]):
         capability: a `Chan`, `Sender`, `Recver`, `SendCloser` or `Closer`.
         kind: the type of the values: `bytes`, `str`, a generated struct or client class, or `object` for an
             AnyPointer. Numbers, `dict`, `list` and `tuple` travel as plain data.
+        typed: whether values keep their types, as for a run. `kind` can then be any type hint, such as
+            `list[Order]` or `object`. Both ends need the option.
 
     Attributes:
         capability: the underlying capability, which can be passed to others.
     """
 
-    __slots__ = ("_receiver", "_uses_basic_receive", "capability", "kind")
+    __slots__ = ("_hint", "_receiver", "_typed", "_uses_basic_receive", "capability", "kind")
 
-    def __init__(self, capability: Client | Server, kind: type[T]) -> None:
+    def __init__(self, capability: Client | Server, kind: type[T], *, typed: Typed = None) -> None:
+        if typed is not None:
+            check_values({"typed": typed})
+        is_raw = kind in (str, bytes) or bool({Client, StructReader} & {*getattr(kind, "__mro__", ())})
+        self._typed = None if is_raw else typed
+        self._hint = kind
         self.capability = Chan(hook_of(capability))
         self.kind: type[T] = getattr(kind, "__origin__", kind)  # as of `list[int]`
         self._uses_basic_receive = False
         self._receiver: Receiver | None = None
 
     @classmethod
-    def make(cls, kind: type[T], capacity: int = 0) -> Channel[T]:
+    def make(cls, kind: type[T], capacity: int = 0, *, typed: Typed = None) -> Channel[T]:
         """Create a channel in this process.
 
         Args:
             kind: the type of the values.
             capacity: the buffer size in values. With 0, a sender waits until a receiver has taken its value.
+            typed: whether values keep their types.
         """
-        return cls(new_channel(capacity), kind)
+        return cls(new_channel(capacity), kind, typed=typed)
 
     @classmethod
-    async def make_at(cls, session: Session, kind: type[T], capacity: int = 0) -> Channel[T]:
+    async def make_at(
+        cls, session: Session, kind: type[T], capacity: int = 0, *, typed: Typed = None
+    ) -> Channel[T]:
         """Create a channel on a session's node.
 
         The channel outlives this process for as long as other processes hold a handle to it.
@@ -94,7 +111,7 @@ class Channel(Generic[T]):
         for extra in session.extra:
             if extra.name == CHANNELS_GRANT:
                 made = await Channels(hook_of(extra.client)).make(capacity=capacity)
-                return cls(made.channel, kind)
+                return cls(made.channel, kind, typed=typed)
         raise LocalError("this session cannot create channels: the node's policy must grant 'channels'")
 
     # --- sending and receiving ---
@@ -224,22 +241,27 @@ class Channel(Generic[T]):
     # --- restricted handles ---
     def sender(self) -> Channel[T]:
         """Return a handle that can only send."""
-        return Channel(self.capability.new_sender().sender, self.kind)
+        return Channel(self.capability.new_sender().sender, self._hint, typed=self._typed)
 
     def receiver(self) -> Channel[T]:
         """Return a handle that can only receive."""
-        return Channel(self.capability.new_recver().recver, self.kind)
+        return Channel(self.capability.new_recver().recver, self._hint, typed=self._typed)
 
     def closer(self) -> Channel[T]:
         """Return a handle that can only close."""
-        return Channel(self.capability.new_closer().closer, self.kind)
+        return Channel(self.capability.new_closer().closer, self._hint, typed=self._typed)
 
     def send_closer(self) -> Channel[T]:
         """Return a handle that can only send and close."""
-        return Channel(self.capability.new_send_closer().send_closer, self.kind)
+        return Channel(self.capability.new_send_closer().send_closer, self._hint, typed=self._typed)
 
     # --- values ---
     def _check_value_type(self, value: Any) -> Any:
+        if self._typed:
+            packed = pack(value, declared_for(None, "", {"": self._hint}))
+            # A value that no receiver accepts would fail there, far from its cause.
+            as_declared(received(packed, self._typed), self._hint)
+            return _checked_size(_TYPED_MARK + plain_data.encode(packed.sealed()))
         kind: Any = self.kind
         if issubclass(kind, Client):
             return value  # anything but a capability is rejected during serialization
@@ -248,18 +270,26 @@ class Channel(Generic[T]):
         if not isinstance(value, kind):
             raise LocalError(f"this channel carries {kind.__name__}, not {type(value).__name__}")
         if kind in _PLAIN_KINDS:
-            if len(content := plain_data.encode_converted(value)) > _MAX_PLAIN_BYTES:
-                raise LocalError(
-                    f"the value has {len(content)} bytes as JSON, over 1 MiB: use a channel of bytes"
-                )
-            return content
+            return _checked_size(plain_data.encode_converted(value))
         if isinstance(value, _PLAIN_KINDS):
             raise LocalError(
                 f"a channel of {kind.__name__} cannot carry plain data: make one of dict, list or int"
             )
         return value
 
+    def _read_typed(self, content: memoryview) -> object:
+        if content[:1] != _TYPED_MARK or len(content) > _MAX_PLAIN_BYTES:
+            raise RemoteError("the channel's value is not typed: give both ends the option `typed`")
+        try:
+            return as_declared(
+                received(opened(plain_data.decode(bytes(content[1:]))), self._typed), self._hint
+            )
+        except ValueError as error:
+            raise RemoteError(f"cannot read the channel's value: {error}") from None
+
     def _read(self, value: AnyPointerReader) -> T:
+        if self._typed:
+            return cast("T", self._read_typed(value.as_data()))
         kind: Any = self.kind
         if kind is str:
             return cast("T", value.as_text())
@@ -271,12 +301,20 @@ class Channel(Generic[T]):
                 found = plain_data.decode(bytes(content)) if len(content) <= _MAX_PLAIN_BYTES else None
                 if isinstance(found, list if kind is tuple else kind):
                     return cast("T", tuple(found) if kind is tuple else found)
-            raise RemoteError(f"the channel's value is not a {kind.__name__}: give both ends the same type")
+            raise RemoteError(
+                f"the channel's value is not a {kind.__name__}: give both ends the same type and `typed`"
+            )
         if issubclass(kind, Client):
             return cast("T", value.as_client(kind))
         if issubclass(kind, StructReader):
             return cast("T", value.as_struct(kind))
         return cast("T", value)
+
+
+def _checked_size(content: bytes) -> bytes:
+    if len(content) > _MAX_PLAIN_BYTES:
+        raise LocalError(f"the value has {len(content)} bytes as JSON, over 1 MiB: use a channel of bytes")
+    return content
 
 
 async def _put_back_received_value(call: Any) -> None:

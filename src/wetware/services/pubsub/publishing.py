@@ -15,12 +15,13 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.rpc.stream import drained, flow_control_waiter
+from wetware.errors import LocalError
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import BATCH_BYTES, MAX_BATCH_MESSAGES, check_message_sizes
@@ -115,6 +116,10 @@ class Publisher:
 
     async def publish(self, messages: Sequence[bytes]) -> None:
         """Implement `Topic.publish`."""
+        for each in messages:
+            if type(each) is not bytes:
+                messages = [*map(_as_bytes, messages)]
+                break
         check_message_sizes(messages)
         hook = self._capability._hook  # noqa: SLF001 - None once the capability was released
         if self._local_server is not None and hook is not None and not self._agenda.due:
@@ -135,6 +140,16 @@ class Publisher:
         """Implement `Topic.drain`."""
         self._pending.send()
         await drained(self._capability)
+
+
+def _as_bytes(message: object) -> bytes:
+    """Copy a buffer, or refuse a message. Later, it would fail the messages that are sent with it."""
+    try:
+        return bytes(memoryview(cast("bytes", message)))
+    except (TypeError, ValueError):
+        raise LocalError(
+            f"a message must be bytes, not {type(message).__name__}: encode it, as with `text.encode()`"
+        ) from None
 
 
 def _end_of_batch(messages: Sequence[bytes], at: int) -> int:

@@ -70,6 +70,7 @@ class Topic:
         """Publish messages. Applies backpressure: waits while too much data is in flight to the node.
 
         Raises:
+            LocalError: a message is not bytes. None of the messages was published.
             LimitError: a message is too large. None of the messages was published.
             BrokenError: the node is lost.
         """

@@ -127,7 +127,7 @@ class ExportCalls:
     def _convert_arguments(self, function: FunctionType, content: bytes) -> list[object]:
         match decode_charged(content, self._arguments):
             case [list(positional), dict(named)] if len(positional) <= len(function.names):
-                pass
+                named.pop(None, None)  # the shape of a typed call: WIT declares the types here
             case _:
                 raise TypeError(f"too many or malformed arguments for {function.in_full():.300}")
         kinds, charge = function.signature.parameters, self._arguments

@@ -471,7 +471,7 @@ class FunctionDefinition(Record):
     @property
     def needs(self) -> Version | None:
         """See `Record`."""
-        return Version(0, 3) if self.where else super(FunctionDefinition, self).needs
+        return super(FunctionDefinition, self).needs or (Version(0, 3) if self.where else None)
 
     @property
     def code_version(self) -> str:

@@ -118,7 +118,7 @@ class Record:
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
         uses_wasi_http = getattr(self, "wasi_http", False)
-        return Version(0, 3) if uses_wasi_http else version_for_spec(getattr(self, "spec", {}))
+        return version_for_spec(getattr(self, "spec", {})) or (Version(0, 3) if uses_wasi_http else None)
 
     def content(self) -> bytes:
         """Encode the record."""
@@ -161,6 +161,8 @@ class Record:
 
 def version_for_spec(spec: Mapping[str, object]) -> Version | None:
     """Return the version that the stored options of a spawn need; None if 0.2.0 has them all."""
+    if spec.get("typed"):
+        return Version(0, 4)
     mounts = dirs.values() if isinstance(dirs := spec.get("dirs"), dict) else ()
     is_read_only = any(isinstance(each, str) and each.endswith(READ_ONLY_SUFFIX) for each in mounts)
     return Version(0, 3) if spec.get("isolation") == "auto" or spec.get("cap_store") or is_read_only else None
@@ -310,7 +312,7 @@ class QueueConfig(Record):
     @property
     def needs(self) -> Version | None:
         """See `Record`."""
-        return Version(0, 3) if self.where else super(QueueConfig, self).needs
+        return super(QueueConfig, self).needs or (Version(0, 3) if self.where else None)
 
     @property
     def kind(self) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, Self
 
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.session.launcher import Launcher, Origin
+from wetware.sandbox.typed_runs import typed_request, typed_result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -58,7 +59,10 @@ class Session:
         self._running.check_alive()
         self._count += 1
         request = await request_of(source, values=values)
-        return await self._running.run(request | {"name": f"<snippet {self._count}>"}, timeout)
+        request["name"] = f"<snippet {self._count}>"
+        if typed := self._launcher.spec.get("typed"):
+            return typed_result(await self._running.run(typed_request(request), timeout), typed)
+        return await self._running.run(request, timeout)
 
     async def import_built_ins(self, names: list[str]) -> None:
         """Import the built-in helpers before the function's source runs, so the source can redefine them."""

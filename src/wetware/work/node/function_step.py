@@ -18,10 +18,13 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.backoff import exponential_delay
 from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
+from wetware.base.typed_values.envelope import opened
 from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
+from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import plain_field
 from wetware.wasm.limits import Limits
 from wetware.work.core.function_history import Origin
 from wetware.work.core.functions import (
@@ -44,6 +47,7 @@ from wetware.work.node.function_tracebacks import with_user_frames
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.verified_answers import read_verified_answer
 from wetware.work.results import MAX_OUTPUT_BYTES
+from wetware.work.stored_values import for_program
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
@@ -181,10 +185,10 @@ class FunctionExecutionStep(StepRecords):
         """Run the function until it is suspended or has ended."""
         result = await (self._resume(python, None) if self._state.cid else self._start_function(python))
         while True:
-            sent = result.value
+            sent = plain_field(result)
             if not (result.ok and isinstance(sent, dict)):
                 # The value is the runtime's report, not what the function returned.
-                await self._end_or_hand_over(result.reason, replace(result, value=None))
+                await self._end_or_hand_over(result.reason, replaced(result, value=None))
                 return
             if sent.get("done"):
                 last = await self._run_snippet(python, RESULT_SNIPPET, {})
@@ -242,7 +246,8 @@ class FunctionExecutionStep(StepRecords):
             await python.import_built_ins(names)
         name = self._task.answer_address_prefix(self._place.key)
         source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
-        return await self._run_snippet(python, source, {"__arguments": list(given.arguments)})
+        arguments = [for_program(each, given.spec) for each in given.arguments]
+        return await self._run_snippet(python, source, {"__arguments": arguments})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
         """Resume the function, and deliver the answers that it was waiting for.
@@ -264,10 +269,9 @@ class FunctionExecutionStep(StepRecords):
                 else self._worker.read_record(self._answer_key(number, early=True))
             )
             if item is not None:
-                answers[number] = await in_steps(
-                    decoding(item.value), len(item.value), None, self._place.account
-                )
-                await self._note_answer(task, number, answers[number])
+                answer = await in_steps(decoding(item.value), len(item.value), None, self._place.account)
+                answers[number] = for_program(answer, self._definition.spec)
+                await self._note_answer(task, number, opened(answer).plain)
         self._last_wait = max(self._last_wait, 0 if task.runtime else task.last_wait)
         return await self._run_snippet(python, RESUME_SNIPPET, {"__answers": answers})
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LimitError, LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
 from wetware.process.reasons import Limit, NodeLost, Shutdown
-from wetware.sandbox.result import Result
+from wetware.sandbox.result import Result, replaced
 from wetware.services.blobs.client import blobs_of
 from wetware.work.core.call_keys import CARRIED_KEYS_PREFIX, CallKeys, interrupted_seconds
 from wetware.work.core.function_history import FunctionEvent, History, describe_value
@@ -308,7 +308,7 @@ class StepRecords:
             timeout = self._definition.timeout
             reason = Limit(EXECUTION_TIMEOUT, None, timeout if 0 < timeout < 1e11 else None)
         self._runner.ending.add(place)
-        whole = replace(
+        whole = replaced(
             result or Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason),
             reason=reason,
             stdout_bytes=state.stdout,

@@ -70,6 +70,7 @@ from wetware.work.node.names import probe_capacity, read_single_file_blob, resol
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import PackedResult, pack, pack_result
+from wetware.work.stored_values import for_program
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
@@ -487,6 +488,7 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAt
     spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
         spec["env"][JOB_VARIABLE] = "1"
+    item = for_program(item, spec)
     if isinstance(use.source, str):
         spec["values"] = {**(spec.get("values") or {}), ITEM_VARIABLE: item}
         return await run_observed(node, mark_as_source(use.source), spec, attempt.on_start)

@@ -1,0 +1,14 @@
+"""The option `typed`: a value travels as plain data, with a shape beside it that restores its types.
+
+A shape describes a *column*, which is a list of values, so that many similar rows need only one description:
+
+    None                        plain data
+    ["list", SHAPE]             lists, whose items form one column
+    ["dict", SHAPE, SHAPE]      dictionaries, whose keys and values form one column each
+    ["fields", {KEY: SHAPE}]    dictionaries that all have these keys, with one column for each
+    ["as", HEADER, SHAPE]       objects that are built from a header, such as ["decimal"], and one part each
+    ["mixed", INDEXES, SHAPES]  values of which each belongs to the column at its index
+    ["refused", TEXT]           a result that could not be sent
+
+Stored work contains shapes, so their meaning must never change.
+"""

@@ -1,0 +1,88 @@
+"""numpy's arrays and scalars, as a header and their usual nested lists. Importing this file needs numpy.
+
+numpy gets only listed dtypes, checked items and raw numbers, and so parses nothing that a guest has sent.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from itertools import chain
+from typing import TYPE_CHECKING, Final, cast
+
+import numpy as np
+
+from wetware.base.plain_values import MAX_ARRAY_ITEMS
+from wetware.errors import TypedValueError
+
+if TYPE_CHECKING:
+    from wetware.base.steps import Steps
+    from wetware.base.typed_values.budget import Budget
+    from wetware.base.typed_values.envelope import Header
+
+__all__ = ["dtype_named", "from_buffer", "from_items", "joining", "split"]
+
+_DTYPES: Final = r"[<>|](b1|[iu][1248]|f[248]|c8|c16|[SU][0-9]{1,7}|O|[Mm]8\[([YMWDhms]|[mun]s)\])"
+_ITEM_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "S": bytes, "U": str, "O": object}
+"""By the kind of dtype. Times and complex numbers have no exact plain form, and travel as bytes."""
+_MAX_DIMENSIONS: Final = 32
+
+
+def dtype_named(name: str) -> np.dtype:
+    """Return a dtype. Raises `TypedValueError` unless it is listed."""
+    if not re.fullmatch(_DTYPES, name):
+        raise TypedValueError(f"the dtype {name!r:.40} cannot be sent: convert the array with `astype`")
+    return np.dtype(name)
+
+
+def split(value: np.ndarray | np.generic) -> tuple[Header, object] | None:
+    """Return the header and the part of one of numpy's values, or None if it cannot be sent."""
+    is_array = type(value) is np.ndarray
+    if not (is_array or isinstance(value, np.generic)):
+        return None
+    if value.size > MAX_ARRAY_ITEMS:
+        raise TypedValueError(f"an array has {value.size} items (maximum {MAX_ARRAY_ITEMS}): send a file")
+    part = value.tolist() if dtype_named(value.dtype.str).kind in _ITEM_TYPES else value.tobytes()
+    return ("numpy", "array" if is_array else "scalar", value.dtype.str, *value.shape), part
+
+
+def joining(header: list[object], part: object, budget: Budget) -> Steps[object]:
+    """Reverse `split`."""
+    _, form, name, *rest = header
+    if len(rest) > _MAX_DIMENSIONS or not all(type(each) is int and 0 <= each < 1 << 31 for each in rest):
+        raise ValueError("an array has invalid dimensions")
+    dimensions = cast("list[int]", rest)
+    dtype = dtype_named(cast("str", name))
+    # An empty array counts too, because a sum along its empty axis has all the other items.
+    budget.spend(math.prod(filter(None, dimensions)) * max(dtype.itemsize, 8))
+    if dtype.kind in _ITEM_TYPES:
+        items = [part]
+        for length in dimensions:
+            yield len(items)
+            if not all(isinstance(each, list) and len(each) == length for each in items):
+                raise ValueError("an array does not have its declared dimensions")
+            items = list(chain.from_iterable(cast("list[list[object]]", items)))
+        flat = from_items(items, dtype)
+    else:
+        flat = from_buffer(part, dtype)
+    yield 16 + flat.nbytes // 64
+    array = flat.reshape(dimensions)
+    return array if form == "array" else array[()]
+
+
+def from_items(items: list[object], dtype: np.dtype) -> np.ndarray:
+    """Return a flat array."""
+    if dtype.kind == "O":
+        return np.fromiter(items, dtype, len(items))  # `array` would descend into lists
+    # With a size of 0, numpy would make each item as large as the longest.
+    if {*map(type, items)} - {_ITEM_TYPES[dtype.kind]} or (not dtype.itemsize and any(items)):
+        raise ValueError("an array's items do not have its dtype")
+    with np.errstate(over="raise"):
+        return np.array(items, dtype)
+
+
+def from_buffer(content: object, dtype: np.dtype) -> np.ndarray:
+    """Return a flat, writable array of a dtype for which all bytes are valid."""
+    if type(content) is not bytes or dtype.kind not in "biufcMm":
+        raise ValueError("an array's bytes are not numbers")
+    return np.frombuffer(content, "u1") != 0 if dtype.kind == "b" else np.frombuffer(content, dtype).copy()

@@ -1,0 +1,59 @@
+"""The arguments of a call with typed values. Such a call also asks for a typed result, in an envelope.
+
+The shape is a keyword argument whose name is None. So a receiver before 0.4 refuses the call before any
+effect, a leash of any version sees the plain arguments, and whatever forwards a call forwards its shape.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.base import plain_data
+from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.packing import SCALAR_TYPES, pack
+from wetware.base.typed_values.unpacking import Unpacker
+from wetware.errors import TypedValueError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.base.steps import Steps
+
+__all__ = ["IN_TYPED_SNIPPET", "encode_typed_call", "explained", "take_shape", "unpacking_arguments"]
+
+IN_TYPED_SNIPPET: Final = [False]
+"""In a guest, whether the latest snippet has the option, so that all its calls have it."""
+_NO_SHAPE: Final = plain_data.encode({None: None})
+
+
+def encode_typed_call(positional: Sequence[object], named: Mapping[str, object]) -> bytes:
+    """Encode the arguments of a call. Raises `LocalError`."""
+    if not named and SCALAR_TYPES.issuperset(map(type, positional)):  # a shortcut
+        return b"[%b,%b]" % (plain_data.encode(positional), _NO_SHAPE)
+    packed = pack([list(positional), named])
+    cast("list[dict[object, object]]", packed.plain)[1][None] = packed.shape
+    return plain_data.encode(packed.plain)
+
+
+def take_shape(sent: object) -> Packed | None:
+    """Remove the shape from a call's decoded arguments, and return both. Return None if it is not typed."""
+    match sent:
+        case [_, dict(named)] if None in named:
+            return Packed(sent, named.pop(None))
+    return None
+
+
+def unpacking_arguments(packed: Packed) -> Steps[tuple[tuple[list[object], dict[str, object]], int]]:
+    """Return a call's arguments, and the estimated bytes that were built. Raises `TypedValueError`."""
+    unpacker = Unpacker()
+    match (yield from unpacker.unpacking(packed)):
+        case list([list(positional), dict(named)]):
+            return (positional, named), unpacker.budget.used
+    raise TypedValueError("the arguments of a call must be a list and a dictionary")
+
+
+def explained(message: str) -> str:
+    """Return the error message of a typed call, with the cause if its receiver is too old."""
+    if message in ("keywords must be strings", "the argument None is unknown, or is given twice"):
+        return "the receiver of this call does not support `typed`: upgrade it to wetware 0.4"
+    return message

@@ -1,0 +1,150 @@
+"""What a receiver gets for a record, an enum or a named tuple whose class it has not named.
+
+The sender chooses the names of the fields. None that starts with an underscore is an attribute, or a library
+could take it for one of its hooks, such as `__array_interface__`.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import TYPE_CHECKING, Self
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+__all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name"]
+
+
+class StandIn:
+    """The base class by which `plain_values.py` recognizes these values."""
+
+    __slots__ = ()
+
+    def __plain__(self) -> object:
+        """Return what is sent without the option."""
+        raise NotImplementedError
+
+
+class Record(StandIn):
+    """The fields of a dataclass or a model: `order.total` or `order["total"]`.
+
+    It is no `dict`, whose method would hide a field such as `items`.
+    """
+
+    __slots__ = ("_class_name", "_values")
+
+    def __init__(self, name: str, values: dict[str, object]) -> None:
+        self._class_name = name
+        self._values = values
+
+    def __plain__(self) -> dict[str, object]:
+        return self._values
+
+    def __getattr__(self, name: str) -> object:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        if name in self._values:
+            return self._values[name]
+        if name in ("get", "items", "keys", "values"):
+            return getattr(self._values, name)
+        raise AttributeError(f"this {self._class_name} has no field {name!r}; its methods were not sent")
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if name.startswith("_"):
+            object.__setattr__(self, name, value)
+        else:
+            self._values[name] = value
+
+    def __getitem__(self, name: str) -> object:
+        return self._values[name]
+
+    def __setitem__(self, name: str, value: object) -> None:
+        self._values[name] = value
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._values)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Record):
+            return self._class_name == other._class_name and self._values == other._values
+        return self._values == other
+
+    def __hash__(self) -> int:
+        return hash(frozenset((name, hash(value)) for name, value in self._values.items()))
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Record, (self._class_name, self._values.copy())
+
+    def __repr__(self) -> str:
+        return _describe(self._class_name, self._values.items())
+
+
+class EnumMember(StandIn):
+    """The `name` and the `value` of an enum's member. It equals that value, and prints like it."""
+
+    __slots__ = ("_class_name", "name", "value")
+
+    def __init__(self, enum: str, name: str | None, value: object) -> None:
+        self._class_name = enum
+        self.name = name
+        self.value = value
+
+    def __plain__(self) -> object:
+        return self.value
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Enum | EnumMember):
+            return self._class_name == class_name(other) and self.value == other.value
+        return self.value == other
+
+    def __hash__(self) -> int:
+        return hash(self.value)
+
+    def __bool__(self) -> bool:
+        return bool(self.value)
+
+    def __str__(self) -> str:
+        return str(self.value)
+
+    def __repr__(self) -> str:
+        return f"<{self._class_name}.{self.name}: {self.value!r}>"
+
+
+class Row(tuple[object, ...]):  # noqa: SLOT001 - its fields are in its `__dict__`
+    """A named tuple or a query's row: `row[0]`, `row.total` or `row["total"]`."""
+
+    _class_name: str
+    _fields: tuple[str, ...]
+
+    @classmethod
+    def of(cls, name: str, fields: tuple[str, ...], items: Iterable[object]) -> Self:
+        """Create a row. `namedtuple` would compile the received names."""
+        row = cls(items)
+        row._class_name = name
+        row._fields = fields
+        for field, item in zip(fields, row, strict=True):
+            if not field.startswith("_"):
+                vars(row).setdefault(field, item)
+        return row
+
+    def __getitem__(self, key: int | slice | str) -> object:  # type: ignore[override]  # it also takes names
+        if isinstance(key, str) and key not in self._fields:
+            raise KeyError(key)
+        return super().__getitem__(self._fields.index(key) if isinstance(key, str) else key)
+
+    def _asdict(self) -> dict[str, object]:
+        return dict(zip(self._fields, self, strict=True))
+
+    def __repr__(self) -> str:
+        return _describe(self._class_name, self._asdict().items())
+
+
+def class_name(value: object) -> str:
+    """Return the name of a value's class, or of the class for which it stands."""
+    if isinstance(value, Record | EnumMember | Row):
+        return value._class_name  # noqa: SLF001 - of this file
+    return type(value).__name__
+
+
+def _describe(name: str, fields: Iterable[tuple[str, object]]) -> str:
+    return f"{name}({', '.join(f'{key}={value!r}' for key, value in fields)})"

@@ -1,0 +1,224 @@
+"""Builds a value from plain data and a shape, both of which are hostile input.
+
+Invariants:
+
+1. Only listed types are built. A received name selects only among the classes that the receiver has named.
+2. The work is divided into steps, and bounded by a `Budget`.
+3. Any failure is a `TypedValueError`, and leaves the input unchanged.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Final, TypeVar, cast
+
+from wetware.base.typed_values import scalars
+from wetware.base.typed_values.budget import Budget
+from wetware.base.typed_values.envelope import MAX_DEPTH
+from wetware.base.typed_values.stand_ins import EnumMember, Record, Row
+from wetware.errors import TypedValueError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence, Sized
+
+    from wetware.base.steps import Steps
+    from wetware.base.typed_values.envelope import Packed
+
+    Restorer = Callable[[str, list[object]], Steps[list[object]]]
+    """Replaces the stand-ins for a class of this name by its instances, if the receiver has named it."""
+
+__all__ = ["Unpacker"]
+
+_T = TypeVar("_T")
+
+_BATCH_VALUES: Final = 256
+_ITEM_BYTES: Final = 16
+_ENTRY_BYTES: Final = 64
+_OBJECT_BYTES: Final = 128
+_MAX_NAME_LENGTH: Final = 256
+
+
+class Unpacker:
+    """Builds one value.
+
+    Attributes:
+        budget: has the estimated memory of what it has built.
+    """
+
+    def __init__(self, restore: Restorer | None = None) -> None:
+        self.budget = Budget()
+        self._restore = restore
+
+    def unpacking(self, packed: Packed) -> Steps[object]:
+        """Return the value. Raises `TypedValueError`."""
+        try:
+            (value,) = yield from self._column([packed.plain], packed.shape, 0)
+        except (TypedValueError, MemoryError):
+            raise
+        except ImportError as error:
+            raise TypedValueError(
+                f"the value needs {error.name}, which its receiver lacks: install it there, or list it in "
+                "the sandbox's `packages`"
+            ) from None
+        except Exception as error:  # noqa: BLE001 - libraries and the receiver's classes raise many kinds
+            raise TypedValueError(f"cannot build the received value: {error!s:.300}") from None
+        return value
+
+    def _column(self, values: list[object], shape: object, depth: int) -> Steps[list[object]]:
+        if shape is None:
+            return values
+        if depth > MAX_DEPTH:
+            raise ValueError("it is nested too deeply")
+        self.budget.spend(_ITEM_BYTES * len(values))
+        yield 4 + len(values) // _ITEM_BYTES
+        match shape:
+            case ["list", inner]:
+                lists = self._sequences(values, _ITEM_BYTES)
+                items = iter((yield from self._column(list(chain.from_iterable(lists)), inner, depth + 1)))
+                return (yield from _mapping(lambda each: list(islice(items, len(each))), lists))
+            case ["dict", key_shape, inner]:
+                return (yield from self._dictionaries(self._rows(values), key_shape, inner, depth + 1))
+            case ["fields", dict(shapes)]:
+                rows = _of_type(dict, (yield from _mapping(dict, self._rows(values))))
+                for name, inner in shapes.items():
+                    yield 1 + len(rows) // _ITEM_BYTES
+                    column = yield from self._column([row[name] for row in rows], inner, depth + 1)
+                    for row, item in zip(rows, column, strict=True):
+                        row[name] = item
+                return [*rows]
+            case ["as", list(header), inner] if all(map(_is_detail, header)):
+                self.budget.spend(_OBJECT_BYTES * len(values))
+                parts = yield from self._column(values, inner, depth + 1)
+                return (yield from self._objects(header, parts))
+            case ["mixed", list(indexes), list(shapes)] if len(shapes) <= len(values):
+                return (yield from self._mixed(values, _of_type(int, indexes), shapes, depth + 1))
+            case ["refused", str(problem)]:
+                raise TypedValueError("".join(filter(str.isprintable, problem[:300])))
+        raise ValueError("its shape is unknown; the receiver may need a later version of wetware")
+
+    def _sequences(self, values: list[object], item_bytes: int) -> list[Sequence[object]]:
+        """Check a column of lists, and count a copy of it. In a key, plain data has tuples instead."""
+        lists = cast("list[Sequence[object]]", _of_type(list, values, tuple))
+        self.budget.spend(_ENTRY_BYTES * len(lists) + item_bytes * sum(map(len, lists)))
+        return lists
+
+    def _rows(self, values: list[object]) -> list[dict[object, object]]:
+        """Check a column of dictionaries, and count a copy of it."""
+        rows = _of_type(dict, values)
+        self.budget.spend(_OBJECT_BYTES * len(rows) + _ENTRY_BYTES * sum(map(len, rows)))
+        return rows
+
+    def _dictionaries(
+        self, rows: list[dict[object, object]], key_shape: object, shape: object, depth: int
+    ) -> Steps[list[object]]:
+        keys = iter((yield from self._column(list(chain.from_iterable(rows)), key_shape, depth)))
+        items = iter((yield from self._column([item for row in rows for item in row.values()], shape, depth)))
+        built: list[object] = []
+        for row in rows:
+            yield 1
+            own = list(islice(keys, len(row)))
+            yield from self.budget.checking_hashes(own)
+            built.append(_complete(dict(zip(own, items, strict=False)), own))
+        return built
+
+    def _mixed(
+        self, values: list[object], indexes: list[int], shapes: list[object], depth: int
+    ) -> Steps[list[object]]:
+        self.budget.spend(_OBJECT_BYTES * len(shapes))
+        groups: list[list[object]] = [[] for _ in shapes]
+        yield from _mapping(lambda pair: groups[pair[0]].append(pair[1]), zip(indexes, values, strict=True))
+        columns = []
+        for group, shape in zip(groups, shapes, strict=True):
+            yield 1
+            columns.append(iter((yield from self._column(group, shape, depth))))
+        return (yield from _mapping(next, map(columns.__getitem__, indexes)))
+
+    def _objects(self, header: list[object], parts: list[object]) -> Steps[list[object]]:
+        built: list[object] = []
+        match header:
+            case ["root", str(name)]:  # a model that is sent as its only field
+                return parts if self._restore is None else (yield from self._restore(name, parts))
+            case ["tuple"]:
+                return (yield from _mapping(tuple, self._sequences(parts, _ITEM_BYTES)))
+            case ["set" | "frozenset" as name]:
+                for items in self._sequences(parts, _ENTRY_BYTES):
+                    yield 1
+                    yield from self.budget.checking_hashes(items)
+                    built.append(_complete(set(items) if name == "set" else frozenset(items), items))
+            case ["timedelta", int() | None as microseconds]:
+                return (
+                    yield from _mapping(partial(scalars.join_duration, microseconds), _of_type(float, parts))
+                )
+            case ["numpy" | "pandas" as library, *_]:
+                joining = _joining_of(library)
+                for part in parts:
+                    built.append((yield from joining(header, part, self.budget)))  # noqa: PERF401 - it yields
+            case ["record" | "enum" | "row", str(name), *_]:
+                # The names are shared, but each stand-in's `repr` has them.
+                self.budget.spend(len(parts) * sum(len(str(each)) for each in header))
+                built = yield from self._stand_ins(header, parts)
+                return built if self._restore is None else (yield from self._restore(name, built))
+            case _:
+                return (yield from self._parsed(header, _of_type(str, parts)))
+        return built
+
+    def _stand_ins(self, header: list[object], parts: list[object]) -> Steps[list[object]]:
+        match header:
+            case ["record", str(name)]:
+                _of_type(str, list(chain.from_iterable(self._rows(parts))))
+                return _mapping(lambda row: Record(name, row.copy()), _of_type(dict, parts))
+            case ["enum", str(name), str() | None as member]:
+                return _mapping(partial(EnumMember, name, member), parts)
+            case ["row", str(name), *fields]:
+                self.budget.spend(_OBJECT_BYTES * len(parts))
+                create = partial(Row.of, name, tuple(_of_type(str, fields)))
+                return _mapping(create, self._sequences(parts, _ENTRY_BYTES))
+        raise ValueError("a record has an invalid header")
+
+    def _parsed(self, header: list[object], texts: list[str]) -> Steps[list[object]]:
+        parse = scalars.parser_of(header)
+        if parse is None:
+            raise ValueError("its type is unknown; the receiver may need a later version of wetware")
+        if max(map(len, texts), default=0) > scalars.MAX_TEXT_LENGTH:
+            raise ValueError(f"a {header[0]} has more than {scalars.MAX_TEXT_LENGTH} characters")
+        self.budget.spend(8 * sum(map(len, texts)))  # a path keeps each of its parts
+        return _mapping(parse, texts)
+
+
+def _joining_of(library: object) -> Callable[[list[object], object, Budget], Steps[object]]:
+    if library == "numpy":
+        from wetware.base.typed_values import arrays
+
+        return arrays.joining
+    __import__("pandas")  # first, or the error would name numpy
+    from wetware.base.typed_values import frames
+
+    return frames.joining
+
+
+def _complete(built: Sized, keys: Sized) -> object:
+    if len(built) != len(keys):  # such as records that differ only in hidden fields
+        raise ValueError("two keys or items of a set have become equal: send a list")
+    return built
+
+
+def _is_detail(detail: object) -> bool:
+    if type(detail) is str:
+        return len(detail) <= _MAX_NAME_LENGTH
+    return detail is None or (type(detail) is int and 0 <= detail < 1 << 31)
+
+
+def _of_type(kind: type[_T], values: Sequence[object], *others: type) -> list[_T]:
+    if not {kind, *others}.issuperset(map(type, values)):
+        raise ValueError("its data does not match its shape")
+    return cast("list[_T]", values)
+
+
+def _mapping(build: Callable[[_T], object], parts: Iterable[_T]) -> Steps[list[object]]:
+    built: list[object] = []
+    rest = map(build, parts)
+    while batch := list(islice(rest, _BATCH_VALUES)):
+        built += batch
+        yield len(batch)
+    return built

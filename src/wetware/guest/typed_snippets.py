@@ -1,0 +1,34 @@
+"""The guest's end of the option `typed` (`sandbox/typed_runs.py`)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.base.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
+from wetware.base.typed_values.envelope import opened
+from wetware.spawn.received_values import received
+
+if TYPE_CHECKING:
+    from wetware.base.snippet_request import Request
+
+__all__ = ["PENDING_VALUES", "open_request"]
+
+PENDING_VALUES: Final[list[object]] = []
+"""A session's first values wait for its first snippet, whose result can report a missing library."""
+
+
+def open_request(request: Request, variables: dict[str, object]) -> None:
+    """Give a typed request its real source, and define its variables. Raises `TypedValueError`."""
+    if "action" in request or not request["source"]:  # the host's own
+        return
+    IN_TYPED_SNIPPET[0] = request["source"] == TYPED_SOURCE
+    if IN_TYPED_SNIPPET[0]:
+        source, sent = cast("dict[str, tuple[str, object]]", request["values"]).pop(TYPED_VARIABLE)
+        request["source"] = source
+        PENDING_VALUES.append(sent)
+    try:
+        for sent in PENDING_VALUES:
+            variables.update(cast("dict[str, object]", received(opened(sent))))
+    finally:
+        PENDING_VALUES.clear()

@@ -1,0 +1,107 @@
+"""The fields of a `Result` that are built, or that warn, when a program first reads them.
+
+wetware's own code reads them through `plain_field`. So it neither warns nor raises, and a node builds no
+value that it only stores or passes on.
+"""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, cast
+
+from wetware.base.plain_values import warn_of_decimal
+from wetware.base.typed_values.envelope import Packed
+from wetware.errors import TypedValueError
+from wetware.spawn.received_values import received
+
+if TYPE_CHECKING:
+    from types import MemberDescriptorType
+
+    from wetware.base.typed_values.envelope import Typed
+
+__all__ = ["DroppedValue", "LazyField", "TypedValue", "packed_field", "plain_field", "shown_field"]
+__all__ += ["dropped_note", "unread_field"]
+
+_log: Final = logging.getLogger("wetware")
+
+
+@dataclass
+class TypedValue:
+    """A value that was sent with the option `typed`."""
+
+    packed: Packed
+    typed: Typed = True
+
+    @cached_property
+    def value(self) -> object:
+        """The value. Raises `TypedValueError`."""
+        return received(self.packed, self.typed)
+
+
+@dataclass
+class DroppedValue:
+    """A value that could not be sent without that option. `problem` names its type."""
+
+    problem: str
+
+    @cached_property
+    def value(self) -> None:
+        """None, with a warning."""
+        _log.warning("the value of a result is None, and only `value_repr` describes it: %s", self.problem)
+
+
+class LazyField:
+    """Replaces the slot of a dataclass's field, which may then hold a `TypedValue` or a `DroppedValue`."""
+
+    def __init__(self, slot: MemberDescriptorType) -> None:
+        self.slot = slot
+
+    def __get__(self, result: object, _owner: object = None) -> object:
+        if result is None:
+            return self
+        held = self.slot.__get__(result)
+        if isinstance(held, TypedValue | DroppedValue):
+            return held.value
+        # Only the `repr` shows this for stored results, and for guests of any version.
+        if self.slot.__name__ == "value" and "Decimal('" in getattr(result, "value_repr", ""):
+            warn_of_decimal()
+        return held
+
+    def __set__(self, result: object, value: object) -> None:
+        self.slot.__set__(result, value)
+
+
+def unread_field(result: object, name: str = "value") -> object:
+    """Return what any field of a result holds."""
+    field = getattr(type(result), name, None)
+    return field.slot.__get__(result) if isinstance(field, LazyField) else getattr(result, name)
+
+
+def packed_field(result: object, name: str = "value") -> Packed:
+    """Return a field as it was received."""
+    held = unread_field(result, name)
+    if isinstance(held, TypedValue):
+        return held.packed
+    return Packed(None if isinstance(held, DroppedValue) else held)
+
+
+def plain_field(result: object, name: str = "value") -> object:
+    """Return a field as plain data."""
+    return packed_field(result, name).plain
+
+
+def shown_field(result: object, name: str) -> object:
+    """Return a field with its types if that is possible, and otherwise as plain data."""
+    held = unread_field(result, name)
+    try:
+        return held.value if isinstance(held, TypedValue) else plain_field(result, name)
+    except TypedValueError:
+        return cast("TypedValue", held).packed.plain
+
+
+def dropped_note(result: object) -> str:
+    """Return why a result's value was dropped; usually nothing."""
+    held = unread_field(result)
+    return held.problem if isinstance(held, DroppedValue) else ""

@@ -1,0 +1,43 @@
+"""Applies the option `typed` to a snippet's request and its result, for `guest/typed_snippets.py`.
+
+The request's source only raises an error, and the real one is among its values. So an interpreter before 0.4
+refuses the option, and a node of any version passes it on.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from wetware.base.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.typed_values.envelope import is_envelope, opened
+from wetware.base.typed_values.packing import pack
+from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import TypedValue, plain_field
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.base.snippet_request import Request
+    from wetware.base.typed_values.envelope import Typed
+    from wetware.sandbox.result import Result
+
+__all__ = ["sealed_values", "typed_request", "typed_result"]
+
+
+def sealed_values(values: Mapping[str, object] | None) -> object:
+    """Return variables as plain data with their shape. Raises `TypedValueError`."""
+    return pack(dict(values)).sealed() if values else {}
+
+
+def typed_request(request: Request) -> Request:
+    """Return the typed form of a snippet's request."""
+    if request["source"] == "%restart":  # which the host runs itself
+        return request
+    values = {TYPED_VARIABLE: [request["source"], sealed_values(request.get("values"))]}
+    return {**request, "source": TYPED_SOURCE, "values": values}
+
+
+def typed_result(result: Result, typed: Typed) -> Result:
+    """Return the result of a typed request, whose value is built on first use."""
+    sent = plain_field(result)
+    return replaced(result, value=TypedValue(opened(sent), typed)) if is_envelope(sent) else result

@@ -1,0 +1,205 @@
+"""Packing and unpacking typed values, without a guest."""
+
+import collections
+import contextlib
+import copy
+import dataclasses
+import datetime as dt
+import pickle
+import random
+import sqlite3
+import sys
+import types
+from decimal import Decimal
+
+import pydantic
+import pytest
+import typed_samples as samples
+from typed_samples import Colour, Line, Order
+
+from wetware import TypedValueError
+from wetware.base import plain_data
+from wetware.base.declared_fields import declared_for
+from wetware.base.plain_values import to_sendable
+from wetware.base.typed_values import budget
+from wetware.base.typed_values.envelope import Packed, opened
+from wetware.base.typed_values.packing import pack
+from wetware.spawn.received_values import as_declared, received, receiving
+
+
+def sent(value, hint=object):
+    packed = pack(value, declared_for(None, "", {"": hint}))
+    return opened(plain_data.decode(plain_data.encode(packed.sealed())))
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 20))])
+def test_listed_values_arrive_equal_beside_their_usual_bytes(seed):
+    given = samples.values(seed)
+    for value in (given, *given):
+        packed = sent(value)
+        assert plain_data.encode(packed.plain) == plain_data.encode_converted(value)
+        assert received(packed, samples.CLASSES) == value
+        # Stand-ins can be sent on.
+        assert samples.describe(received(sent(received(packed)))) == samples.describe(value)
+
+
+def test_other_values_are_refused_at_every_depth():
+    for value in samples.unlisted():
+        for outer in (value, [1, {"a": (value,)}], Order(Decimal(1), note=value)):
+            with pytest.raises(TypedValueError):
+                pack(outer)
+
+
+@pytest.mark.slow
+def test_arrays_and_frames_keep_their_index_and_dtypes():
+    for table in samples.tables():
+        samples.assert_same_table(received(sent(table)), table)
+
+
+@pytest.mark.parametrize("library", ["numpy", "pandas"])
+def test_receiver_without_the_library_says_so(library, monkeypatch):
+    monkeypatch.setitem(sys.modules, library, None)
+    monkeypatch.delitem(sys.modules, "wetware.base.typed_values.arrays", raising=False)
+    monkeypatch.delattr("wetware.base.typed_values.arrays", raising=False)
+    with pytest.raises(TypedValueError, match=f"needs {library}, which its receiver lacks"):
+        received(Packed(None, ["as", [library], None]))
+
+
+def test_record_without_its_class_has_attributes_and_keys():
+    order = received(sent(Order(Decimal("4.90"), (Line(2, Decimal(1)),), Colour.RED)))
+    assert order.total == order["total"] == dict(order)["total"] == Decimal("4.90")
+    assert order.items[0].count == order.items[0]["count"] == order.items[0][0] == 2
+    assert (order.colour.name, order.colour, order.colour) == ("RED", "red", Colour.RED)
+    assert copy.deepcopy(order) == pickle.loads(pickle.dumps(order)) == order
+    assert to_sendable(order) == {"total": "4.90", "items": [[2, "1"]], "colour": "red", "note": None}
+    with pytest.raises(TypedValueError, match="have become equal"):
+        received(sent({Colour.RED, "red"}))
+    hostile = received(Packed({"__html__": 1}, ["as", ["record", "Page"], None]))
+    assert not hasattr(hostile, "__html__")
+
+
+@dataclasses.dataclass
+class User:
+    name: str
+
+
+@dataclasses.dataclass
+class Guest:
+    name: str
+
+
+class Account(pydantic.BaseModel, extra="allow"):
+    since: dt.date
+    key: pydantic.SecretStr = pydantic.SecretStr("hidden")
+    note: str = pydantic.Field("hidden", exclude=True)
+
+
+class Team(pydantic.BaseModel):
+    members: tuple[Account, ...]
+
+
+def test_hidden_fields_stay_hidden():
+    whole = {"name": "ada", "password": "hidden"}
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.row_factory = sqlite3.Row
+        row = database.execute("select 'ada' as name, 'hidden' as password").fetchone()
+    admin = dataclasses.make_dataclass("Admin", ["password"], bases=(User,))(**whole)
+    for value in (whole, row, admin, types.SimpleNamespace(**whole), received(sent(admin))):
+        assert sent(value, User).plain == {"name": "ada"}
+        assert sent({"a": (value,)}, dict[str, tuple[User, ...]]).plain == {"a": [{"name": "ada"}]}
+    team = Team(members=[Account(since=dt.date.min, other="hidden")])
+    assert "hidden" not in repr(sent([team, Order(Decimal(1), _token="hidden")]).sealed())
+    assert received(sent(team), [Team]) == Team(members=[Account(since=dt.date.min)])
+    with pytest.raises(TypedValueError, match="must be a mapping with the keys"):
+        received(Packed({"total": "1", "_token": "set"}, ["as", ["record", "Order"], None]), [Order])
+
+
+@pytest.mark.slow
+def test_frame_cannot_get_around_a_hint_that_names_records():
+    import pandas as pd
+
+    with pytest.raises(TypedValueError, match="does not match the type hint"):
+        sent(pd.DataFrame([{"name": "ada", "password": "hidden"}]), list[User])
+
+
+def test_standard_collections_convert_and_hide_fields():
+    class Queue(pydantic.BaseModel):
+        members: collections.deque[Account]
+
+    queue = Queue(members=[Account(since=dt.date.min, other="hidden")])
+    assert to_sendable(queue) == {"members": [{"since": "0001-01-01"}]}
+    given = [{1: 2}.items(), range(2), collections.ChainMap({"a": {1: 2}.values()}), range(10**30)]
+    assert to_sendable(given) == [[[1, 2]], [0, 1], {"a": [2]}, range(10**30)]
+
+
+def test_annotation_checks_the_items_of_typed_values():
+    assert as_declared(received(sent((Guest("ada"),))), list[User | Guest]) == [Guest("ada")]
+    for value, hint in [
+        (("a",), tuple[int, ...]),
+        ({"a"}, set[int]),
+        (("a",), collections.abc.Sequence[int]),
+        (Line(1, Decimal(1)), tuple[int, int]),
+        (dt.datetime.now(dt.UTC), dt.date),
+        (User(5), User),
+    ]:
+        with pytest.raises(TypedValueError, match="must be"):
+            as_declared(received(sent(value)), hint)
+
+
+COLLIDING = [each * sys.hash_info.modulus for each in range(2000)]
+HOSTILE = {
+    "equal hashes": (COLLIDING, ["as", ["set"], None]),
+    "equal keys": (dict.fromkeys(map(str, COLLIDING)), ["dict", ["as", ["decimal"], None], None]),
+    "exponent": ("1e999999999", ["as", ["decimal"], None]),
+    "zone": ("2027-01-01", ["as", ["datetime", "../../etc/passwd", None, 0], None]),
+    "other instant": ("2027-01-01T00:00+09:00", ["as", ["datetime", "UTC", None, 0], None]),
+    "class": ("id", ["as", ["os.system"], None]),
+    "wide text": (["a"] * 100, ["as", ["numpy", "array", "<U9999999", 100], None]),
+    "empty axis": ([], ["as", ["numpy", "array", "<f8", 0, 1 << 30], None]),
+    "pointers": (b"12345678", ["as", ["numpy", "array", "|O", 1], None]),
+}
+
+
+@pytest.mark.parametrize("case", HOSTILE)
+def test_hostile_shape_is_refused(case):
+    with pytest.raises(TypedValueError):
+        received(Packed(*HOSTILE[case]))
+
+
+def test_unpacking_is_bounded_and_takes_steps(monkeypatch):
+    packed = sent([dt.date.min] * 5000)
+    steps = list(receiving(packed))
+    assert max(steps) < 1024 < 5000 <= sum(steps)
+    monkeypatch.setattr(budget, "MAX_BUILT_BYTES", 5000 * 32)
+    with pytest.raises(TypedValueError, match="too costly"):
+        received(packed)
+
+
+def places(tree):
+    for key in range(len(tree)) if type(tree) is list else tree if type(tree) is dict else ():
+        yield tree, key
+        yield from places(tree[key])
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("rounds", [4000, pytest.param(100_000, marks=pytest.mark.nightly)])
+def test_fuzzed_envelope_gives_a_value_or_a_refusal(rounds):
+    rng = random.Random(rounds)
+    seeds = [[each.plain, each.shape] for each in map(sent, samples.values(0) + samples.tables())]
+    parts = [tree[key] for tree, key in places(seeds)] + [-1, -2, 1 << 62, float("nan"), b"\xff" * 24] * 20
+    outcomes = collections.Counter()
+    for _ in range(rounds):
+        damaged = copy.deepcopy(rng.choice(seeds))
+        for _ in range(rng.randrange(1, 3)):
+            tree, key = rng.choice(list(places(damaged)))
+            is_buffer = type(tree[key]) is bytes and rng.randrange(2)
+            tree[key] = rng.randbytes(len(tree[key])) if is_buffer else copy.deepcopy(rng.choice(parts))
+        before = plain_data.encode(damaged)
+        try:
+            received(Packed(*damaged), samples.CLASSES)
+            outcomes["built"] += 1
+        except TypedValueError:
+            outcomes["refused"] += 1
+        assert plain_data.encode(damaged) == before
+    assert min(outcomes["built"], outcomes["refused"]) > rounds // 20

@@ -1,0 +1,217 @@
+"""Values at each boundary, with and without the option `typed`."""
+
+import copy
+import datetime as dt
+import pickle
+from decimal import Decimal
+from pathlib import Path
+
+import pytest
+import typed_samples as samples
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster
+from typed_samples import CLASSES, Order, describe
+
+from wetware import AsyncSandbox, Channel, LocalError, RemoteError, TypedValueError
+from wetware.agents.answers import format_value
+from wetware.base.plain_values import HAS_NOTED_DECIMAL
+from wetware.cli.work.job import JobDetails
+from wetware.wasm.python import data_package
+
+pytestmark = PYTHON_GUESTS
+
+FILES = {"samples.py": Path(samples.__file__).read_text()}
+ECHO = "from samples import *\ndescribe(item), await echo(item), values(seed)"
+REFUSALS = """
+from samples import unlisted
+refused = 0
+for each in unlisted():
+    try:
+        await echo(each)
+    except ValueError:
+        refused += 1
+refused
+"""
+MODES = pytest.mark.parametrize("isolation", ["shared", "process"])
+
+
+def check_echo(result, given):
+    assert result.ok, result.stderr
+    seen, returned, made = result.value
+    assert seen == describe(returned) == describe(made) == describe(given)
+
+
+@pytest.mark.slow
+@MODES
+async def test_runs_sandboxes_and_pools_keep_or_refuse_each_value(node, isolation, tmp_path):
+    spec = {"typed": CLASSES, "files": FILES, "capabilities": {"echo": lambda x: x}, "isolation": isolation}
+    async with kept_cluster(tmp_path, 2) as cluster:
+        remote = (await cluster.login("ada", 1)).node
+        for seed, place in enumerate([node, remote]):
+            given = samples.values(seed)
+            result = await place.run(ECHO, values={"item": given, "seed": seed}, **spec)
+            check_echo(result, given)
+            assert result.value[1] == given
+            async with AsyncSandbox(cluster=place, values={"item": given}, **spec) as box:
+                await box.pause()
+                async with await box.fork() as fork:
+                    check_echo(await fork.run(ECHO, values={"seed": seed}), given)
+                assert (await box.run(REFUSALS)).value == len(samples.unlisted())
+                for index, each in enumerate(samples.unlisted()):
+                    with pytest.raises(TypedValueError):
+                        await box.run("1", values={"x": each})
+                    result = await box.run(f"unlisted()[{index}]")
+                    assert result.ok
+                    with pytest.raises(TypedValueError):
+                        _ = result.value
+                await box.restart()
+                assert (await box.run("item")).value == given
+        check_echo(
+            *[each async for each in node.pool().map(ECHO, [given], values={"seed": 1}, **spec)], given
+        )
+        async with AsyncSandbox(cluster=remote, template="", typed=CLASSES) as kept:
+            other = (await cluster.login("ada", 0)).node
+            await kept.run("pass", values={"item": given})
+            async with AsyncSandbox(cluster=other, id=kept.id, typed=CLASSES) as same:
+                assert (await same.run("item")).value == given
+            assert (await other.sandboxes[kept.id].run("1, 2")).value == [1, 2]
+
+
+FUNCTION = """
+from samples import *
+async def f(item, again):
+    if again:
+        continue_as_new(item, False)
+    assert item == values(seed)
+    return describe(item), await expect("more"), values(seed)
+"""
+
+
+@pytest.mark.slow
+@MODES
+async def test_jobs_and_functions_keep_or_refuse_each_value(node, isolation, tmp_path):
+    given = samples.values(2)
+    spec = {"typed": True, "files": FILES, "values": {"seed": 2, "made": given}, "isolation": isolation}
+    async with kept_cluster(tmp_path, 2) as cluster:
+        first, second = [(await cluster.login("ada", number)).node for number in range(2)]
+        await (await first.jobs("q")).use(
+            "from samples import *\n(describe(item), item, made) if item else len", **spec
+        )
+        jobs = await second.jobs("q")
+        await jobs.add({"own": given, "large": [dt.date.min] * 30_000, "unsendable": ()})
+        guest = {"values": {"item": given}, "capabilities": {"jobs": jobs}}
+        assert (await node.run("await jobs.add({'guest': item})", typed=True, **guest)).value == 1
+        results = {each.key: each async for each in jobs.results()}
+        check_echo(results["own"], given)
+        check_echo(results["guest"], given)
+        assert describe(results["own"].item) == describe(given)
+        assert results["large"].value[1] == [dt.date.min] * 30_000
+        assert await jobs.retry() == 1
+        failed = await jobs.result("unsendable", wait=60)
+        assert (failed.ok, failed.item) == (False, ())
+        assert "builtin_function_or_method cannot be sent" in failed.stderr
+        read = "(await jobs.result('large'))['value'][1][0]"
+        assert (await node.run(read, typed=True, **guest)).value == dt.date.min
+        assert (await node.run(read, **guest)).value == "0001-01-01"
+        await jobs.schedule("daily", Decimal(1), every="1d")
+        assert (await jobs.schedules())["daily"].item == Decimal(1)
+        with pytest.raises(TypedValueError):
+            await jobs.add({"refused": range(2)})
+        with pytest.raises(LocalError, match="classes cannot be stored"):
+            await jobs.use("item", typed=CLASSES)
+
+        await first.functions.start(FUNCTION, given, True, name="f", **spec)
+        while not (asks := (state := await second.functions.state("f")).asks):
+            assert await second.functions.result("f", wait=0.05) is None, state
+        await second.functions.answer(*asks, given)
+        check_echo(await second.functions.wait("f"), given)
+
+
+@pytest.mark.slow
+async def test_job_without_the_option_says_that_its_value_was_dropped(tmp_path, caplog):
+    async with kept_cluster(tmp_path) as cluster:
+        jobs = await (await cluster.login("ada")).node.jobs("q")
+        forged = {"$wetware.typed": ["as", ["decimal"], None], "value": "1"}
+        await jobs.add({"dropped": None, "forged": forged})
+        await jobs.use("item or {'rows': iter(())}")
+        results = {each.key: each async for each in jobs.results()}
+        assert results["forged"].value == results["forged"].item == forged
+        shown = JobDetails(await jobs.state("dropped"), results["dropped"]).to_json()
+        assert (shown["state"], "tuple_iterator" in shown["value_not_stored"]) == ("done", True)
+        assert "tuple_iterator" not in caplog.text
+        assert results["dropped"].value is None
+        assert "tuple_iterator" in caplog.text
+        await jobs.add(["later"], delay="1h")
+        await jobs.use("item", typed=True)
+        assert "were added without `typed`" in caplog.text
+
+
+@pytest.mark.slow
+async def test_frames_cross_to_a_guest_and_back(node):
+    if data_package.package_directory() is None:
+        pytest.skip("wetware-data is not installed: python3 make.py data")
+    spec = {"typed": True, "values": {"given": samples.tables()}}
+    assert "which its receiver lacks" in (await node.run("given", **spec)).stderr
+    result = await node.run("given", packages=["pandas"], limits={"memory": "1GiB", "deadline": 300}, **spec)
+    assert result.ok, result.stderr
+    for got, wanted in zip(result.value, samples.tables(), strict=True):
+        samples.assert_same_table(got, wanted)
+
+
+async def test_channel_keeps_or_refuses_each_value():
+    channel = Channel.make(object, 1, typed=CLASSES)
+    for value in samples.values(3, 10):
+        await channel.sender().send(value)
+        assert await channel.receiver().receive() == value
+    orders = Channel.make(list[Order], 2, typed=True)
+    for wrong in ([object()], [Order("text")]):
+        with pytest.raises(TypedValueError):
+            await orders.send(wrong)
+    await orders.send([Order(Decimal(1))])
+    assert await orders.receive() == [Order(Decimal(1))]
+    await orders.send([])
+    with pytest.raises(RemoteError, match="`typed`"):
+        await Channel(orders.capability, list).receive()
+
+
+@pytest.mark.parametrize("typed", [None, True])
+async def test_only_reading_an_unsent_value_warns_or_raises(node, typed, caplog):
+    result = await node.run("[(n for n in ())]", typed=typed)
+    assert result.ok
+    assert result == copy.copy(result) == pickle.loads(pickle.dumps(result))
+    assert "value=None" in repr(result)
+    assert "generator" in format_value(result)
+    assert not caplog.records
+    if typed:
+        with pytest.raises(TypedValueError, match="of type generator"):
+            _ = result.value
+    else:
+        assert [result.value, result.value] == [None, None]
+        assert caplog.text.count("of type generator") == 1
+
+
+async def test_guest_cannot_type_the_result_of_a_run_without_the_option(node):
+    forged = {"$wetware.typed": ["as", ["decimal"], None], "value": "1"}
+    for typed in (None, True):
+        assert (await node.run(repr(forged), typed=typed)).value == forged
+
+
+async def test_lone_value_converts_like_one_in_a_list(node):
+    for source, wanted in [("{2, 1}", [1, 2]), ("{'a': 1}.keys()", ["a"])]:
+        assert (await node.run(source)).value == wanted
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("typed", "warnings"), [(None, 1), (False, 0), (True, 0)])
+async def test_first_decimal_that_becomes_text_warns(node, typed, warnings, caplog):
+    for source, spec in [
+        ("1", {"values": {"price": Decimal(1)}}),
+        ("Decimal(1)", {}),
+        ("await f(Decimal(1))", {"capabilities": {"f": lambda _: None}}),
+        ("await f()", {"capabilities": {"f": lambda: Decimal(1)}}),
+    ]:
+        HAS_NOTED_DECIMAL[0] = False
+        caplog.clear()
+        for _ in range(2):
+            _ = (await node.run(f"from decimal import Decimal\n{source}", typed=typed, **spec)).value
+        assert caplog.text.count("a Decimal was sent as text") == warnings, source

@@ -1,0 +1,132 @@
+"""Host functions with decorators and unresolved hints, and typed calls through leashes."""
+
+import datetime as dt
+import functools
+from decimal import Decimal
+
+import pytest
+from typed_samples import Colour, Order
+
+from wetware import TypedClient, exported, leash
+from wetware.capnp.client import hook_of
+from wetware.errors import RemoteError
+from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.exports import PlainClient
+
+
+def client(function, kind=PlainClient):
+    return kind(hook_of(exported(function)))
+
+
+def by_name(function):
+    @functools.wraps(function)
+    def call(number):
+        return function("own", number)
+
+    return call
+
+
+def by_position(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        return function("own", *args, **kwargs)
+
+    return call
+
+
+def by_keyword(function):
+    @functools.wraps(function)
+    async def call(*args, **kwargs):
+        return function(*args, session="own", **kwargs)
+
+    return call
+
+
+def by_default(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        kwargs.setdefault("session", "own")
+        return function(*args, **kwargs)
+
+    return call
+
+
+def capped(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        if "number" in kwargs:
+            kwargs["number"] = min(kwargs["number"], 10)
+        return function(*args, **kwargs)
+
+    return call
+
+
+def first(session: "Unresolved", number: int, **_more):  # noqa: F821
+    return [session, number]
+
+
+def last(number: int, session: "Unresolved"):  # noqa: F821
+    return [session, number]
+
+
+class Shop:
+    @by_keyword
+    def last(self, number: int, session):
+        return [session, number]
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        *(by_name(first), by_position(first), by_keyword(last), by_default(last), Shop().last),
+        *(capped(by_position(first)), functools.partial(by_position(first))),
+    ],
+)
+async def test_caller_cannot_set_what_a_decorator_supplies(function):
+    call = client(function)
+    assert await call(5) == await call(number=5) == ["own", 5]
+    for args, named in [((5,), {"session": "other"}), ((5, "other"), {}), (("five",), {})]:
+        with pytest.raises(TypeError):
+            await call(*args, **named)
+
+
+async def test_only_the_hints_of_parameters_must_be_resolved():
+    def echo(value) -> "Unresolved":  # noqa: F821
+        return value
+
+    for kind in PlainClient, TypedClient:
+        assert await client(echo, kind)([5]) == [5]
+        with pytest.raises(RemoteError, match="its result cannot be returned"):
+            await client(echo, kind)({"password": 1})
+    with pytest.raises(TypeError, match="cannot be resolved"):
+        await client(last)(1, 2)
+
+
+async def test_decimal_parameter_takes_an_integer_but_no_float():
+    def charge(amount: Decimal):
+        return repr(amount)
+
+    assert await client(charge)(5) == "Decimal('5')"
+    for wrong in (0.1, True):
+        with pytest.raises(TypeError, match="must be a Decimal"):
+            await client(charge)(wrong)
+
+
+async def test_leash_judges_the_value_that_the_function_gets():
+    got = []
+    records = []
+
+    def pay(amount, order=None):
+        got.append(amount)
+        return amount
+
+    leashed = leash(pay, ask=lambda call: call.arguments[0] < 500, record=records.append)
+    call = TypedClient(hook_of(leashed.client))
+    assert await call(Decimal("60.00"), order=Order(Decimal(1), colour=Colour.RED, note={dt.date.min})) == 60
+    with pytest.raises(PermissionError):
+        await call(Decimal("1000.00"))
+    with pytest.raises(RemoteError, match="a leash cannot read the arguments"):
+        await HostObject(hook_of(call)).call(arguments=b'[[1],{"$map":[[null,["later"]]]}]')
+    assert got == [Decimal("60.00")]
+    assert (records[0].arguments, records[0].result) == (("60.00",), "60.00")
+    assert records[0].named == {"order": {"total": "1", "items": [], "colour": "red", "note": ["0001-01-01"]}}
