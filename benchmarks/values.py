@@ -46,7 +46,9 @@ async def compare(node, report, rounds, what, work, **spec):
 async def compare_frames(node, report, rounds):
     import pandas as pd
 
-    frame = pd.DataFrame({"id": range(FRAME_ROWS), "at": pd.date_range("2027", periods=FRAME_ROWS, freq="min")})
+    frame = pd.DataFrame(
+        {"id": range(FRAME_ROWS), "at": pd.date_range("2027", periods=FRAME_ROWS, freq="min")}
+    )
     frame["price"] = frame["id"] / 7
     frame["name"] = "item " + frame["id"].astype(str)
 

@@ -52,7 +52,7 @@ KIND_OF_PATH = {
     "application_file": "queue",
     **dict.fromkeys(SESSIONS, "interpreter"),
 }
-NOT_IN_A_PLAN = {"network", "secret_headers", "serve", "detached", "cid", "reported_errors"}
+NOT_IN_A_PLAN = {"typed", "network", "secret_headers", "serve", "detached", "cid", "reported_errors"}
 """Their effect needs a server or a second party. Here, only their refusals are tested."""
 EXCEPTIONS = {
     **{(path, name): "refused" for path in ("start", "remote_start") for name in ("packages", "imports")},

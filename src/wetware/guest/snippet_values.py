@@ -9,6 +9,7 @@ from wetware.base.plain_values import no_images, to_plain, to_sendable
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import pack
 from wetware.errors import LocalError, TypedValueError
+from wetware.guest.outcome import MAX_REPR_LENGTH, safe_repr
 
 __all__ = ["plain_fields", "typed_fields"]
 
@@ -35,12 +36,15 @@ def typed_fields(value: object, max_bytes: int, *, is_stored: bool) -> dict[str,
     """Return the value with its shape, or else a refusal. A value that is to be stored raises instead."""
     try:
         sealed = pack(value).sealed()
-        _check_size(value, len(plain_data.encode(sealed, large_numbers=True)), max_bytes)
+        size = len(plain_data.encode(sealed, large_numbers=True))
+        _check_size(value, size, max_bytes)
+        if size > MAX_REPR_LENGTH and not is_stored:  # a program does not pay for a large value's text too
+            return {"value": sealed}
     except Exception as error:  # noqa: BLE001 - as above
         if is_stored:
             raise TypedValueError(f"cannot store the result: {_problem(value, error)}") from None
         sealed = Packed(None, ["refused", _problem(value, error)]).sealed()
-    return {"value": sealed}
+    return {"value": sealed, "repr": safe_repr(value)}
 
 
 def _check_size(value: object, size: int, max_bytes: int) -> None:

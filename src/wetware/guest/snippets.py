@@ -247,15 +247,12 @@ class SnippetRunner:
         unstarted.note_result(value)
         is_displayed = display.queue_display(value)
         if IN_TYPED_SNIPPET[0]:
-            fields = typed_fields(value, self._max_value, is_stored=hints.IS_DURABLE[0])
-        else:
-            # The stored value of durable work is for a program. A figure is not rendered twice.
-            is_stored = hints.IS_DURABLE[0] and not is_displayed
-            fields = plain_fields(
-                value, self._max_value, large_numbers=self._large_numbers, is_stored=is_stored
-            )
-        is_whole = "value" in fields and self._inline_figures and not IN_TYPED_SNIPPET[0]
-        return {**fields, "repr": outcome.plain_repr(value) if is_whole else outcome.safe_repr(value)}
+            return typed_fields(value, self._max_value, is_stored=hints.IS_DURABLE[0])
+        # The stored value of durable work is for a program. A figure is not rendered twice.
+        is_stored = hints.IS_DURABLE[0] and not is_displayed
+        fields = plain_fields(value, self._max_value, large_numbers=self._large_numbers, is_stored=is_stored)
+        describe = outcome.plain_repr if "value" in fields and self._inline_figures else outcome.safe_repr
+        return {**fields, "repr": describe(value)}
 
     def _evaluate_cell(self, source: str, name: str, names: dict[str, object]) -> object:
         """Run a snippet that may have a notebook's magics and shell lines."""

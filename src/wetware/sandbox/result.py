@@ -49,7 +49,7 @@ class Result:
         value: The value of the snippet's last expression (`docs/reference/values.md`). If it could not be
             sent, it is None, with a warning; with `typed`, reading it raises `TypedValueError`.
         value_repr: The `repr` of a value that is not plain data, or whose types differ from those of
-            `value`, such as a tuple. Plain data of more than 10,000 bytes has it only in an agent's session.
+            `value`, such as a tuple. A plain or typed value of more than 10,000 bytes may lack it.
         error: The exception that ended the snippet. Also None for jobs and functions, and if the interpreter
             has ended before it could reply.
         display: The images, tables and charts that the snippet displayed, as in a notebook. Each maps media

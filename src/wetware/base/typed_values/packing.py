@@ -95,6 +95,9 @@ def _mixed(indexes: Iterable[int], shapes: list[object]) -> object:
 def _pack_groups(values: Sequence[object], keys: Sequence[object], depth: int) -> _Column:
     """Pack the values of each key as one column. A key that is a tuple is their header."""
     numbers = {key: number for number, key in enumerate(dict.fromkeys(keys))}
+    if len(numbers) == 1 and isinstance(header := keys[0], tuple):  # a shortcut
+        plain, shape = _pack_column(values, depth + 1)
+        return plain, ["as", list(header), shape]
     indexes = list(map(numbers.__getitem__, keys))
     groups: list[list[object]] = [[] for _ in numbers]
     for index, value in zip(indexes, values, strict=True):
