@@ -11,6 +11,7 @@ import sqlite3
 import sys
 import types
 from decimal import Decimal
+from pathlib import Path, PureWindowsPath
 
 import pydantic
 import pytest
@@ -24,6 +25,7 @@ from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values import budget
 from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
+from wetware.base.typed_values.stand_ins import EnumMember, Row
 from wetware.spawn.received_values import as_declared, received, receiving
 
 
@@ -141,9 +143,42 @@ def test_annotation_checks_the_items_of_typed_values():
         (Line(1, Decimal(1)), tuple[int, int]),
         (dt.datetime.now(dt.UTC), dt.date),
         (User(5), User),
+        (Colour.PAIR, tuple[str, ...]),
+        (EnumMember("Colour", "PAIR", "red"), Colour),
+        (EnumMember("Other", "RED", "red"), Colour),
+        (Row.of("Line", ("price", "count"), (1, 2)), Line),
+        (Row.of("Row", ("admin",), (True,)), dict),
+        (PureWindowsPath("a/b"), Path),
     ]:
+        with pytest.raises(TypedValueError, match=r"must (be|have)"):
+            as_declared(received(sent(value)), hint)
+
+
+@pytest.mark.slow
+def test_values_of_libraries_do_not_pass_for_other_annotations():
+    import numpy as np
+    import pandas as pd
+
+    for value, hint in [(np.array(["a"]), collections.abc.Iterable[int]), (pd.NaT, dt.datetime)]:
         with pytest.raises(TypedValueError, match="must be"):
             as_declared(received(sent(value)), hint)
+
+
+@pytest.mark.slow
+def test_attributes_of_a_frame_are_not_copied_for_each_column(monkeypatch):
+    import pandas as pd
+
+    frame = pd.DataFrame({"a": [1]})
+    frame.attrs["owner"] = User("ada")
+    monkeypatch.setattr(User, "__deepcopy__", lambda *_: pytest.fail("copied"), raising=False)
+    assert received(sent(frame), [User]).attrs == frame.attrs
+
+
+def test_declared_set_takes_repetitions_but_no_slow_comparisons():
+    assert as_declared(["1.5"] * 4000, set[Decimal]) == {Decimal("1.5")}
+    large = [each * sys.hash_info.modulus << 13_000 for each in range(20)]
+    with pytest.raises(TypedValueError, match="too costly"):
+        as_declared([Decimal(0), *large], set)
 
 
 COLLIDING = [each * sys.hash_info.modulus for each in range(2000)]
@@ -156,6 +191,7 @@ HOSTILE = {
     "class": ("id", ["as", ["os.system"], None]),
     "wide text": (["a"] * 100, ["as", ["numpy", "array", "<U9999999", 100], None]),
     "empty axis": ([], ["as", ["numpy", "array", "<f8", 0, 1 << 30], None]),
+    "empty lists": (b"", ["as", ["numpy", "array", "<c8", 1 << 20, *[1] * 30, 0], None]),
     "pointers": (b"12345678", ["as", ["numpy", "array", "|O", 1], None]),
 }
 

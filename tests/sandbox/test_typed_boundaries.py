@@ -14,8 +14,10 @@ from typed_samples import CLASSES, Order, describe
 
 from wetware import AsyncSandbox, Channel, LocalError, RemoteError, TypedValueError
 from wetware.agents.answers import format_value
+from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.base.plain_values import HAS_NOTED_DECIMAL
 from wetware.cli.work.job import JobDetails
+from wetware.testing.functions import run_function
 from wetware.wasm.python import data_package
 
 pytestmark = PYTHON_GUESTS
@@ -115,6 +117,8 @@ async def test_jobs_and_functions_keep_or_refuse_each_value(node, isolation, tmp
         assert (await node.run(read, **guest)).value == "0001-01-01"
         await jobs.schedule("daily", Decimal(1), every="1d")
         assert (await jobs.schedules())["daily"].item == Decimal(1)
+        await jobs.add({"now": (await jobs.schedules(packed=True))["daily"].item})  # as in the dashboard
+        assert (await jobs.result("now", wait=60)).item == Decimal(1)
         with pytest.raises(TypedValueError):
             await jobs.add({"refused": range(2)})
         with pytest.raises(LocalError, match="classes cannot be stored"):
@@ -156,6 +160,20 @@ async def test_frames_cross_to_a_guest_and_back(node):
     assert result.ok, result.stderr
     for got, wanted in zip(result.value, samples.tables(), strict=True):
         samples.assert_same_table(got, wanted)
+
+
+@pytest.mark.slow
+async def test_function_under_test_gets_typed_arguments_and_answers(node):
+    source = "async def f(price):\n    return price + await expect('postage')"
+    run = await run_function(node, source, Decimal(19), answers=[Decimal("4.90")], typed=True)
+    assert run.result.value == Decimal("23.90")
+
+
+async def test_agents_refuse_the_option(node):
+    with pytest.raises(LocalError, match="does not support `typed`"):
+        AsyncSession(node, typed=True)
+    with pytest.raises(LocalError, match="does not support `typed`"):
+        await run_single_step(node, "1", {"typed": True}, stdin="", files={})
 
 
 async def test_channel_keeps_or_refuses_each_value():

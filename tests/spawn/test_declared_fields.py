@@ -4,7 +4,8 @@ import asyncio
 import pstats
 import sqlite3
 import sys
-from collections import defaultdict
+from collections import ChainMap, UserDict, UserList, defaultdict, deque
+from collections.abc import ItemsView, ValuesView
 from contextlib import closing
 from dataclasses import InitVar, asdict, dataclass, make_dataclass
 from datetime import date
@@ -19,6 +20,8 @@ from typing_extensions import TypeAliasType, TypedDict
 
 from wetware.agents.tools import Tools
 from wetware.base.plain_data import decode, encode
+from wetware.base.typed_values.calls import encode_typed_call
+from wetware.base.typed_values.envelope import opened
 from wetware.spawn.host_objects import exported
 
 if TYPE_CHECKING:
@@ -98,13 +101,23 @@ async def call_capability(function, /, *args, **named):
     return f"{reply['raised']}: {reply['message']}" if "raised" in reply else decode(reply["result"])
 
 
+async def call_typed(function, /, *args, **named):
+    """Like `call_capability`, with the option `typed`. Return the plain data, and check its shape too."""
+    reply = await exported(function).invoke("", encode_typed_call(args, named), "")
+    if "raised" in reply:
+        return f"{reply['raised']}: {reply['message']}"
+    packed = opened(decode(reply["result"]))
+    assert "CANARY" not in str(packed.shape)
+    return packed.plain
+
+
 async def call_tool(function, /, *args, call_in=None, **named):
     tools = Tools(call_in=call_in)
     tools.define({"f": function})
     return await call_capability(tools.capabilities["_call_tool"], "f", args, named)
 
 
-@pytest.fixture(params=[call_capability, call_tool])
+@pytest.fixture(params=[call_capability, call_typed, call_tool])
 def call(request):
     return request.param
 
@@ -120,7 +133,9 @@ async def test_any_value_is_reduced_to_the_annotated_record(call):
     with closing(sqlite3.connect(":memory:")) as database:
         database.row_factory = sqlite3.Row
         row = database.execute("select 'CANARY' as password, 'ada' as name").fetchone()
-    mappings = [ROW, defaultdict(str, ROW), MappingProxyType(ROW)]
+    mappings = [ROW, MappingProxyType(ROW)]
+    if call is not call_typed:  # which refuses a subclass
+        mappings.append(defaultdict(str, ROW))
     for user in [*mappings, row, Columns(**ROW), SimpleNamespace(**ROW), Stored(**ROW)]:
         for hint, value, plain in [
             (Public, user, SHORT),
@@ -368,7 +383,9 @@ async def test_tool_that_validates_its_call_explains_wrong_arguments():
     assert await call_tool(take, "many") == "ValueError: count must be int, not str; call f(count: int)"
 
 
-@pytest.mark.parametrize("call", [call_capability, call_tool, partial(call_tool, call_in="thread")])
+@pytest.mark.parametrize(
+    "call", [call_capability, call_typed, call_tool, partial(call_tool, call_in="thread")]
+)
 async def test_hidden_fields_are_never_accepted(call):
     def place(order: Order | None = None, *pages: Page[Order], **users: dict[str, Profile]):
         return "placed"
@@ -381,6 +398,31 @@ async def test_hidden_fields_are_never_accepted(call):
     assert (await call(place, None, {"items": [bad]})).endswith("with the keys item")
     for key in ("password", "word"):
         assert "with the keys" in await call(place, team={"a": {**SHORT, key: "guest"}})
+
+
+async def test_typed_call_does_not_get_around_the_checks_of_a_tool():
+    def place(orders: list[Order]):
+        return "placed"
+
+    tools = Tools()
+    tools.define({"f": place})
+    orders = ({"item": "tea", "_approved_by": "guest"},)
+    assert "only plain data" in await call_typed(tools.capabilities["_call_tool"], "f", [orders], {})
+
+
+async def test_standard_collections_are_reduced_to_the_annotated_record():
+    for user in ROW, Stored(**ROW):
+        for hint, value, plain in [
+            (ItemsView[str, Public], {"a": user}.items(), [["a", SHORT]]),
+            (ValuesView[Public], {"a": user}.values(), [SHORT]),
+            (deque[Public], deque([user]), [SHORT]),
+            (UserList[Public], UserList([user]), [SHORT]),
+            (UserDict[str, Public], UserDict(a=user), {"a": SHORT}),
+            (ChainMap[str, Public], ChainMap({"a": user}), {"a": SHORT}),
+            (MappingProxyType[str, Public], MappingProxyType({"a": user}), {"a": SHORT}),
+        ]:
+            assert await call_capability(returning(value, hint)) == plain, hint
+            assert "cannot be returned" in await call_typed(returning(value, hint))
 
 
 async def test_tool_accepts_a_public_init_variable():

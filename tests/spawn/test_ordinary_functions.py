@@ -2,12 +2,15 @@
 
 import datetime as dt
 import functools
+import sys
+import typing
 from decimal import Decimal
 
 import pytest
 from typed_samples import Colour, Order
 
 from wetware import TypedClient, exported, leash
+from wetware.base.typed_values.stand_ins import Row
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject
@@ -102,6 +105,14 @@ async def test_only_the_hints_of_parameters_must_be_resolved():
         await client(last)(1, 2)
 
 
+async def test_function_without_type_checks_needs_no_resolved_hints():
+    @typing.no_type_check
+    def double(number: "Unresolved"):  # noqa: F821
+        return 2 * number
+
+    assert await client(double)(number=2) == 4
+
+
 async def test_decimal_parameter_takes_an_integer_but_no_float():
     def charge(amount: Decimal):
         return repr(amount)
@@ -130,3 +141,30 @@ async def test_leash_judges_the_value_that_the_function_gets():
     assert got == [Decimal("60.00")]
     assert (records[0].arguments, records[0].result) == (("60.00",), "60.00")
     assert records[0].named == {"order": {"total": "1", "items": [], "colour": "red", "note": ["0001-01-01"]}}
+
+
+async def test_field_names_of_a_row_do_not_hide_it_from_a_record():
+    records = []
+    leashed = leash(lambda _command: None, record=records.append)
+    await TypedClient(hook_of(leashed.client))(Row.of("Row", ("secret",), ["delete"]))
+    assert records[0].arguments == (["delete"],)
+
+
+async def test_call_that_awaits_approval_is_charged_for_the_contents_of_its_records():
+    leashed = leash(lambda _order: 1, ask=lambda _: leashed._waiting.size > 1000 * sys.getsizeof([]))
+    order = Order(Decimal(1), note=[[] for _ in range(1000)])
+    assert await TypedClient(hook_of(leashed.client))(order) == 1
+
+
+@pytest.mark.slow
+async def test_numbers_of_numpy_cannot_overflow_in_an_approval_callback():
+    import numpy as np
+
+    def buy(count: int, price: int, _sizes=None):
+        return count * price
+
+    leashed = leash(buy, ask=lambda call: "buy(" in str(call) and call.arguments[0] * call.arguments[1] < 500)
+    call = TypedClient(hook_of(leashed.client))
+    assert await call(np.uint8(2), np.uint8(200), np.ones(2)) == 400
+    with pytest.raises(PermissionError):
+        await call(np.uint8(200), np.uint8(200))

@@ -92,6 +92,11 @@ def with_notice(result: Result, notice: str) -> Result:
     return _with_last_line(result, notice and f"{notice}\n")
 
 
+def _refuse_typed(spec: SessionSpec) -> None:
+    if spec.get("typed"):
+        raise LocalError("an agent's session does not support `typed`: use a `Sandbox` with `capabilities`")
+
+
 def _with_last_line(result: Result, line: str) -> Result:
     if not line:
         return result
@@ -117,10 +122,7 @@ class AsyncSession:
         **spec: Unpack[SessionSpec],
     ) -> None:
         check_session_arguments(spec, SessionSpec, "a session")
-        if spec.get("typed"):
-            raise LocalError(
-                "an agent's session does not support `typed`: use a `Sandbox` with `capabilities`"
-            )
+        _refuse_typed(spec)
         spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))
@@ -333,6 +335,7 @@ async def run_single_step(
     node: Node | RemoteNode, source: str, spec: SessionSpec, *, stdin: str, files: Mapping[str, bytes | str]
 ) -> Step:
     """Run a step in a new interpreter that ends with it."""
+    _refuse_typed(spec)
     if spec.get("installable"):  # only a persistent interpreter can add packages
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)

@@ -171,6 +171,7 @@ class Tools:
             return await run_in_context(context, step.call(partial(self._start, name, args, named)))
 
     _call.stays_on_node = True  # type: ignore[attr-defined]  # it chooses the place of each tool itself
+    _call.refuses_typed = True  # type: ignore[attr-defined]  # `check_fields` reads only lists and dictionaries
 
     def _start(self, name: str, args: list[object], named: dict[str, object]) -> object:
         """Call a tool. Return its converted result, or for an async tool a coroutine that returns that."""

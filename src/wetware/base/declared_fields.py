@@ -13,7 +13,7 @@ from __future__ import annotations
 import builtins
 import sys
 import typing
-from collections.abc import Iterable, Mapping
+from collections.abc import ItemsView, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from types import GenericAlias, NoneType, SimpleNamespace, UnionType
@@ -312,6 +312,8 @@ def _parts(hint: object, module: str) -> dict[object, _Hint]:
         hints = written_hints(kind) | _class_hints(kind)
         names = enumerate(kind._fields) if hasattr(kind, "_fields") else zip(hints, hints, strict=True)
         return {key: _field_hint(hint, name, hints.get(name, object)) for key, name in names}
+    if kind is ItemsView and inner:
+        return {...: (GenericAlias(tuple, inner), module)}
     if kind is tuple and inner and ... not in inner:
         return {index: (each, module) for index, each in enumerate(inner)}
     for base in getattr(kind, "__orig_bases__", ()):  # as in `class Users(list[User])`

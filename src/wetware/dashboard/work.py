@@ -325,7 +325,7 @@ class WorkViews:
         return await describe_service(self._health, self._account_access_for(subject), subject.name)
 
     async def _read_timetable(self, subject: WorkItemRef) -> Timetable:
-        if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:
+        if (schedule := (await self._queue(subject).schedules(packed=True)).get(subject.name)) is None:
             raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
         return schedule
 
@@ -336,7 +336,7 @@ class WorkViews:
             "cron": f"{schedule.cron} ({schedule.zone})",
             "next": _finite_seconds(schedule.due),
             "paused": schedule.paused,
-            "item": _format_value(schedule.item),
+            "item": _format_value(schedule.item.plain),
         }
 
     async def summary(self) -> dict[str, object]:

@@ -38,7 +38,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
 from wetware.base import plain_data
 from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
-from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
@@ -341,7 +341,7 @@ async def begin(
     _active_function[:] = [mine]
     time.sleep = _sleep
     if IN_TYPED_SNIPPET[0]:  # only now has the function's source defined its classes
-        arguments = [received(pack(each)) for each in arguments]
+        arguments = [received(opened(each)) for each in arguments]
 
     async def call() -> Any:
         try:

@@ -14,7 +14,7 @@ from typing import Final, cast
 
 from wetware.base.records import record
 from wetware.base.typed_values.scalars import SPLITTERS, full_name
-from wetware.base.typed_values.stand_ins import EnumMember, Record, Row
+from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
 from wetware.spawn.decorated import open_signature
 
@@ -106,8 +106,6 @@ def _as_plain_data(value: object) -> object:
         return value
     if isinstance(value, Record | EnumMember):
         return _as_plain_data(value.__plain__())
-    if isinstance(value, Row):  # by their names, which may suggest secrets
-        return value._asdict() if len({*value._fields}) == len(value) else value
     if isinstance(value, set | frozenset):
         return list(islice(value, MAX_ITEMS + 1))
     name = full_name(type(value))
@@ -125,7 +123,7 @@ def _as_plain_data(value: object) -> object:
 def _as_plain_key(key: object) -> object:
     if type(key) is tuple:
         return tuple(map(_as_plain_key, key))
-    return key if type(key) in _SCALAR_TYPES or type(key) is bool else f"{key!r:.{MAX_TEXT_LENGTH}}"
+    return key if type(key) in _SCALAR_TYPES or type(key) is bool else f"{key!s:.{MAX_TEXT_LENGTH}}"
 
 
 def sanitize(

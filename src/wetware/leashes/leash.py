@@ -326,16 +326,14 @@ class Leash:
 
     def _decoding(self, crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool) -> Decoding:
         try:
-            name, arguments, built = yield from _decode_call(crossing, info, with_arguments=with_arguments)
+            name, arguments, size = yield from _decode_call(crossing, info, with_arguments=with_arguments)
         except (LimitError, FailedError) as error:
             if self._record is not None and info is not None:
                 self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
             raise
-        return (
-            name,
-            arguments,
-            built + (yield from measuring((name, arguments))) if self._rules.may_need_approval else 0,
-        )
+        if self._rules.may_need_approval and not size:
+            size = yield from measuring((name, arguments))
+        return name, arguments, size
 
     async def _decide_in_turn(
         self, crossing: Crossing, info: MethodInfo | None, ruled: bool, steps: Decoding, place: Place
@@ -530,7 +528,7 @@ def _decode_plain_result(content: bytes) -> object:
 def _decode_call(
     crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
 ) -> Steps[tuple[str, Arguments, int]]:
-    """Decode the method name and the arguments of a call. Also return the bytes of their typed values.
+    """Decode the method name and the arguments of a call. Also return their memory if they are typed.
 
     Calls to a Python object all use one RPC method, so their real name is taken from the parameters.
     """
@@ -552,9 +550,11 @@ def _decode_call(
     if (packed := take_shape([positional, named])) is None:
         return params.method, (positional, named), 0
     try:
-        return params.method, *(yield from unpacking_arguments(packed))
+        arguments, built = yield from unpacking_arguments(packed, plain_numbers=True)
     except TypedValueError as error:  # the target may have a library that this program lacks
         raise FailedError(f"a leash cannot read the arguments: {error}") from None
+    # Their plain data is measured, because a record or a set would hide its contents.
+    return params.method, arguments, built + (yield from measuring((params.method, packed.plain)))
 
 
 def _identity_of(crossing: Crossing, info: MethodInfo | None, decoded: object) -> str:

@@ -102,7 +102,7 @@ class Result:
 
     # The generated methods would read `value`, which can warn or raise.
     def __repr__(self) -> str:
-        shown = (f"{each.name}={shown_field(self, each.name)!r}" for each in fields(self))
+        shown = (f"{each.name}={shown_field(self, each.name)}" for each in fields(self))
         return f"{type(self).__qualname__}({', '.join(shown)})"
 
     def __eq__(self, other: object) -> bool:

@@ -7,13 +7,13 @@ value that it only stores or passes on.
 from __future__ import annotations
 
 import logging
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.plain_values import warn_of_decimal
 from wetware.base.typed_values.envelope import Packed
-from wetware.errors import TypedValueError
 from wetware.spawn.received_values import received
 
 if TYPE_CHECKING:
@@ -92,13 +92,12 @@ def plain_field(result: object, name: str = "value") -> object:
     return packed_field(result, name).plain
 
 
-def shown_field(result: object, name: str) -> object:
-    """Return a field with its types if that is possible, and otherwise as plain data."""
-    held = unread_field(result, name)
-    try:
-        return held.value if isinstance(held, TypedValue) else plain_field(result, name)
-    except TypedValueError:
-        return cast("TypedValue", held).packed.plain
+def shown_field(result: object, name: str) -> str:
+    """Return the `repr` of a field: with its types if that is possible, and otherwise as plain data."""
+    if isinstance(held := unread_field(result, name), TypedValue):
+        with suppress(Exception):  # pandas cannot print every time that it can hold
+            return repr(held.value)
+    return repr(plain_field(result, name))
 
 
 def dropped_note(result: object) -> str:

@@ -10,6 +10,7 @@ import ast
 import inspect
 from contextlib import suppress
 from functools import lru_cache
+from tokenize import TokenError
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -44,9 +45,10 @@ def open_signature(function: Callable[..., object]) -> inspect.Signature:
 
 def supplied_names(function: object) -> set[str]:
     """Return the parameters that `open_signature` leaves out."""
-    if not callable(function) or _wrapper_of(function) is None:
-        return set()
-    return inspect.signature(function).parameters.keys() - open_signature(function).parameters.keys()
+    if callable(function) and _wrapper_of(function) is not None:
+        with suppress(TypeError, ValueError):  # a tool needs no signature
+            return inspect.signature(function).parameters.keys() - open_signature(function).parameters.keys()
+    return set()
 
 
 def _wrapper_of(function: object) -> FunctionType | None:
@@ -95,7 +97,7 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
     tested: set[str] = set()
     try:
         nodes = list(ast.walk(ast.parse(f"if True:\n{inspect.getsource(code)}")))
-    except (OSError, SyntaxError):
+    except (OSError, SyntaxError, TokenError):
         return _Supplied()
     named, args, kwargs = inspect.getargs(code)
     read: set[str] = set()

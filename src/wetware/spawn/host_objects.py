@@ -469,6 +469,8 @@ def _reading(
 
 
 def _reading_typed(function: Callable[..., object], packed: Packed) -> Steps[tuple[Arguments, int]]:
+    if getattr(function, "refuses_typed", False) is True:
+        raise TypeError("this function takes only plain data: call it without `typed`")
     sent, unpacked = yield from unpacking_arguments(packed)
     converted, built = yield from with_built_size(converting_arguments(function, sent))
     return converted, unpacked + built

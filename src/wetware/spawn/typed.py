@@ -19,7 +19,7 @@ import types
 import typing
 from functools import lru_cache, partial
 from itertools import repeat
-from pathlib import PurePath
+from pathlib import PurePath, PurePosixPath
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -37,8 +37,9 @@ from wetware.base.declared_fields import (
 from wetware.base.plain_data import collision_counter
 from wetware.base.plain_values import to_sendable
 from wetware.base.steps import finish
+from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, is_bounded
-from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name
+from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name
 from wetware.spawn.decorated import open_signature, supplied_names
 
 if TYPE_CHECKING:
@@ -168,8 +169,9 @@ def bind(
 def _binding(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> Steps[inspect.BoundArguments]:
-    check_not_fixed(function, named)
     signature, declared, _, _ = signature_and_hints(function)
+    if not all(name in declared and name in signature.parameters for name in named):  # a shortcut
+        check_not_fixed(function, named)
     bound = signature.bind(*positional, **named)
     for name, value in bound.arguments.items():
         kind = declared.get(name, Any)
@@ -264,7 +266,7 @@ def _declaration_of_function(function: Callable[..., object]) -> tuple[inspect.S
     target = function if inspect.isroutine(function) else type(function).__call__
     hints = hints_of(target)
     for name, hint in written_hints(target).items():
-        if name in signature.parameters and name not in hints:
+        if name in signature.parameters and name not in hints and not hasattr(target, "__no_type_check__"):
             raise TypeError(
                 f"a type hint of the host's function cannot be resolved at run time: {name}: {hint}; "
                 "import it outside `if TYPE_CHECKING`"
@@ -302,7 +304,7 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             return _validated(partial(_validator(value.__class__, *notes), value), name)
         return value
     if origin is typing.Literal:
-        if any(value == choice and type(value) is type(choice) for choice in inner):
+        if any(type(value) is type(choice) and value == choice for choice in inner):
             return value
         raise TypeError(f"{name} must be one of {', '.join(map(repr, inner))}")
     if kind is None:
@@ -316,11 +318,12 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             return (yield from _convert_to_type(value, meant, name))
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
     if type(value) not in _PLAIN_TYPES:  # from a typed call
-        if type(value) in _COLLECTION_TYPES or type(value) is Row:
-            if not hasattr(concrete, "_fields") and _holds_items(value, concrete):
-                return (yield from _convert_collection(value, concrete, inner, name))
-        elif type(value) is concrete or _is_subtype(value, concrete):
+        if isinstance(value, _COLLECTION_TYPES) and _holds_items(value, concrete):
+            return (yield from _convert_collection(value, concrete, inner, name))
+        if type(value) is concrete or _is_subtype(value, concrete):
             return value
+        if isinstance(value, EnumMember) and issubclass(concrete, enum.Enum):
+            return _member_for(value, concrete, name)
         value = _data_for(value, concrete)
     if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
@@ -349,6 +352,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             converted[fitted] = yield from _convert_to_type(item, inner[1], name)
             yield 1 if fitted is key else count_collisions(fitted)  # a UUID has the hash of its number
         return converted
+    if inner and type(value) not in _PLAIN_TYPES:  # an array is iterable, but nothing has checked its items
+        raise _type_error(value, kind, name)
     return value
 
 
@@ -359,8 +364,16 @@ def _holds_items(value: object, concrete: type) -> bool:
 
 
 def _is_subtype(value: object, concrete: type) -> bool:
-    """Return whether a value can stand for its base class. A `datetime` cannot be compared with a `date`."""
-    return concrete in type(value).__mro__ and concrete.__name__ not in ("date", "tuple")
+    """Return whether a value can stand for its base class. It must be comparable with its instances."""
+    return concrete in type(value).__mro__ and concrete.__name__ != "date" and class_name(value) != "NaTType"
+
+
+def _member_for(value: EnumMember, kind: type[enum.Enum], name: str) -> enum.Enum:
+    """Return the member for a stand-in. A leash may have judged its class, its name or its value."""
+    member = typing.cast("enum.Enum", convert_value(value.value, kind, name))
+    if (class_name(value), value.name) != (kind.__name__, member.name):
+        raise TypeError(f"{name} must be a member of {kind.__name__} with the same name, or only its value")
+    return member
 
 
 def _convert_collection(
@@ -379,9 +392,7 @@ def _data_for(value: object, concrete: type) -> object:
     """Return the data from which a declared class is built, for a value that has another one."""
     if isinstance(value, Record | EnumMember):
         return value.__plain__()
-    if isinstance(value, Row) and not issubclass(concrete, tuple):
-        return value._asdict()
-    if isinstance(value, PurePath) and issubclass(concrete, PurePath):
+    if isinstance(value, PurePosixPath) and issubclass(concrete, PurePath):
         return str(value)
     is_number = type(value).__module__ == "numpy" and type(value).__name__ != "ndarray"
     if (is_number and concrete in _SCALAR_TYPES) or _is_listed(concrete):
@@ -494,6 +505,8 @@ def _build(value: object, kind: Any, name: str) -> Steps[object]:
         raise TypeError(f"{name} must be the text of a {kind.__name__}, up to {_MAX_TEXT_LENGTH} characters")
     if not isinstance(value, list | tuple) or len(value) > len(kind._fields):
         raise TypeError(f"{name} must be a list of {', '.join(kind._fields)}")
+    if getattr(value, "_fields", None) not in (None, kind._fields[: len(value)]):
+        raise TypeError(f"{name} must have the fields {', '.join(kind._fields)}, in this order")
     hints = [_field_types(kind).get(field, Any) for field in kind._fields]
     items = yield from converting_each(value, hints, name)
     return kind(*items)
@@ -637,6 +650,8 @@ def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], nam
 
 def _to_set(items: list[object], name: str) -> Steps[set[object]]:
     """Build a set. The hashes of numbers are predictable, and equal hashes take quadratic time."""
+    if not _PLAIN_TYPES.issuperset(map(type, items)):  # then even one comparison can take long
+        yield from Budget().checking_hashes(items)
     found: set[object] = set()
     counts: dict[int, int] = {}
     for item in items:

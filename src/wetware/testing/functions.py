@@ -11,9 +11,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.base.typed_values.envelope import opened
+from wetware.base.typed_values.packing import pack
 from wetware.errors import LocalError
 from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import plain_field
 from wetware.spawn.received_values import received
 from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
@@ -90,6 +92,8 @@ async def run_function(
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
     if isinstance(answers, str | dict):
         raise LocalError(f"`answers` must be a list with one answer for each question, not {answers!r:.80}")
+    if spec.get("typed"):
+        arguments = tuple(pack(each).sealed() for each in arguments)
     async with Session(node, spec) as session:
         await session.run(_SKIP_SNIPPET, values={"__seconds": 0.0}, timeout=PRACTICALLY_INFINITE_SECONDS)
         await session.import_built_ins([each for each in BUILT_IN_NAMES if each not in variables])
@@ -132,13 +136,13 @@ class _Driver:
     async def run(self, begin: str, arguments: Sequence[object]) -> FunctionRun:
         result = await self._step(begin, {"__arguments": list(arguments)})
         successor = None
-        while result.ok and isinstance(result.value, dict):
-            if result.value.get("done"):
-                successor = result.value.get("successor")
+        while result.ok and isinstance(sent := plain_field(result), dict):
+            if sent.get("done"):
+                successor = sent.get("successor")
                 successor = successor and [received(opened(each)) for each in successor]
                 result = await self._step(RESULT_SNIPPET, {})
                 break
-            self._report = PendingWaitsReport.parse(result.value)
+            self._report = PendingWaitsReport.parse(sent)
             answers = self._answer_new_questions()
             # Skipping while it cannot be suspended would time out calls that are about to return.
             if self._report.rests and not answers:

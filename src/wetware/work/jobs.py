@@ -365,7 +365,9 @@ class Jobs(PausableQueue, JobOutputs):
 
     async def _warn_of_plain_items(self) -> None:
         """Warn if a queue that is about to become typed has items without their types."""
-        if not await self._is_typed() and ((await self._some_unfinished())[0] or await self.schedules()):
+        if not await self._is_typed() and (
+            (await self._some_unfinished())[0] or await self.schedules(packed=True)
+        ):
             _log.warning(
                 "the waiting jobs and the schedules of %r were added without `typed`, so their items stay "
                 "plain data: remove them, and add them again",
@@ -591,15 +593,20 @@ class Jobs(PausableQueue, JobOutputs):
             if await self._send_request(partial(Store.commit, expect=expect, put={at: content})):
                 return
 
-    async def schedules(self) -> dict[str, Timetable]:
-        """Return the schedules by key. Each schedule's `due` is its next run time, as a Unix timestamp."""
+    async def schedules(self, *, packed: bool = False) -> dict[str, Timetable]:
+        """Return the schedules by key. Each schedule's `due` is its next run time, as a Unix timestamp.
+
+        With `packed`, the items are not built, which may need pandas, and can only be passed to `add`.
+        """
         found = {}
         for key, item in (await self._records_by_key(SCHEDULE_PREFIX)).items():
             try:
                 times = Timetable.read(item.value)
-                found[key] = replace(times, item=received(opened(times.item)))
             except LocalError as error:
                 _log.warning("cannot read the schedule %r of %r: %s", key, self.name, error)
+            else:
+                sent = opened(times.item)
+                found[key] = replace(times, item=sent if packed else received(sent))
         return found
 
     async def unschedule(self, *keys: str) -> None:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
 
-__all__ = ["for_program", "stored_value", "stored_values"]
+__all__ = ["for_function", "for_program", "stored_value", "stored_values"]
 
 
 def stored_value(value: object, *, typed: bool) -> object:
@@ -31,6 +31,13 @@ def stored_value(value: object, *, typed: bool) -> object:
 def for_program(stored: object, spec: Mapping[str, object]) -> object:
     """Return a stored value for the `values` of a run with these options."""
     return opened(stored) if spec.get("typed") else opened(stored).plain
+
+
+def for_function(arguments: Sequence[object], spec: Mapping[str, object]) -> object:
+    """Return a function's stored arguments. There can be very many, so a typed one opens them itself."""
+    if spec.get("typed"):
+        return Packed(list(arguments))
+    return [opened(each).plain if is_envelope(each) else each for each in arguments]
 
 
 async def stored_values(

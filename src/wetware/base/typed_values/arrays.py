@@ -26,6 +26,7 @@ _DTYPES: Final = r"[<>|](b1|[iu][1248]|f[248]|c8|c16|[SU][0-9]{1,7}|O|[Mm]8\[([Y
 _ITEM_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "S": bytes, "U": str, "O": object}
 """By the kind of dtype. Times and complex numbers have no exact plain form, and travel as bytes."""
 _MAX_DIMENSIONS: Final = 32
+_LIST_BYTES: Final = 128
 
 
 def dtype_named(name: str) -> np.dtype:
@@ -53,8 +54,12 @@ def joining(header: list[object], part: object, budget: Budget) -> Steps[object]
         raise ValueError("an array has invalid dimensions")
     dimensions = cast("list[int]", rest)
     dtype = dtype_named(cast("str", name))
+    if form != "array" and (dimensions or dtype.kind == "O"):
+        raise ValueError("a scalar has items")
     # An empty array counts too, because a sum along its empty axis has all the other items.
     budget.spend(math.prod(filter(None, dimensions)) * max(dtype.itemsize, 8))
+    # So do the lists from `tolist`, for which an array that travels as bytes has not paid.
+    budget.spend(_LIST_BYTES * sum(math.prod(dimensions[:axis]) for axis in range(len(dimensions))))
     if dtype.kind in _ITEM_TYPES:
         items = [part]
         for length in dimensions:

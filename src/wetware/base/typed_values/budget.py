@@ -51,12 +51,17 @@ class Budget:
         quadratic in their lengths.
         """
         first: dict[int, object] = {}
+        texts: dict[int, str] = {}
         lengths: dict[int, int] = {}
         for key in () if _IS_GUEST else keys:
             yield 1
             code = hash(key)
             if first.setdefault(code, key) is not key:
-                before = lengths.get(code) or len(repr(first[code]))
-                length = len(repr(key))
+                text = repr(key)
+                original = texts[code] = texts.get(code) or repr(first[code])
+                if text == original and key == first[code]:  # a repetition makes no later lookup slower
+                    continue
+                before = lengths.get(code) or len(original)
+                length = len(text)
                 self.compare(before + length, before + length if code not in lengths else 2 * length)
                 lengths[code] = before + length

@@ -43,9 +43,11 @@ def take_shape(sent: object) -> Packed | None:
     return None
 
 
-def unpacking_arguments(packed: Packed) -> Steps[tuple[tuple[list[object], dict[str, object]], int]]:
+def unpacking_arguments(
+    packed: Packed, *, plain_numbers: bool = False
+) -> Steps[tuple[tuple[list[object], dict[str, object]], int]]:
     """Return a call's arguments, and the estimated bytes that were built. Raises `TypedValueError`."""
-    unpacker = Unpacker()
+    unpacker = Unpacker(plain_numbers=plain_numbers)
     match (yield from unpacker.unpacking(packed)):
         case list([list(positional), dict(named)]):
             return (positional, named), unpacker.budget.used

@@ -51,7 +51,8 @@ def split(value: object) -> tuple[Header, object] | None:
         case pd.Series():
             return ("pandas", "series"), [value.name, value.index, _split_column(value), value.attrs]
         case pd.DataFrame():
-            columns = [_split_column(column) for _, column in value.items()]
+            bare = pd.DataFrame(value, copy=False)  # or each column would get a deep copy of `attrs`
+            columns = [_split_column(column) for _, column in bare.items()]
             return ("pandas", "frame"), [value.columns, value.index, columns, value.attrs]
     return None
 
@@ -196,7 +197,8 @@ def _joining_column(column: object, budget: Budget) -> Steps[pd.api.extensions.E
             dtype = pd.PeriodDtype(_listed_frequency(frequency))
             return pd.arrays.PeriodArray(_numbers(ordinals, "i"), dtype=dtype)
         case ["interval", str(closed), pd.Index() as left, pd.Index() as right]:
-            if left.dtype == right.dtype and left.dtype.kind in "iufMm":
+            is_range = pd.RangeIndex in (type(left), type(right))  # a few bytes would become millions of rows
+            if left.dtype == right.dtype and left.dtype.kind in "iufMm" and not is_range:
                 return pd.arrays.IntervalArray.from_arrays(left, right, closed)
         case ["nullable", values, mask]:
             numbers = _numbers(values, "biuf")

@@ -207,6 +207,8 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return _like(value, _selected(fields, declared))
     if declared is None or not _may_have_fields(value):
         return value
+    if isinstance(value, Enum | EnumMember) and declared.takes_as_record(value):
+        return _selected(value.value, declared)  # its own `name` is not the record's
     if isinstance(value, set | frozenset):
         return _like(value, _selected(list(value), declared))
     if isinstance(value, dict) or declared.takes_as_record(value):

@@ -93,7 +93,8 @@ class EnumMember(StandIn):
         return self.value
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, Enum | EnumMember):
+        # A `StrEnum` equals its value, which is all that a function with a `str` parameter gets.
+        if isinstance(other, Enum | EnumMember) and not isinstance(other, str | int):
             return self._class_name == class_name(other) and self.value == other.value
         return self.value == other
 
@@ -133,10 +134,13 @@ class Row(tuple[object, ...]):  # noqa: SLOT001 - its fields are in its `__dict_
         return super().__getitem__(self._fields.index(key) if isinstance(key, str) else key)
 
     def _asdict(self) -> dict[str, object]:
-        return dict(zip(self._fields, self, strict=True))
+        found: dict[str, object] = {}
+        for field, item in zip(self._fields, self, strict=True):
+            found.setdefault(field, item)  # of a join's equal names, the first, as by key
+        return found
 
     def __repr__(self) -> str:
-        return _describe(self._class_name, self._asdict().items())
+        return _describe(self._class_name, zip(self._fields, self, strict=True))
 
 
 def class_name(value: object) -> str:

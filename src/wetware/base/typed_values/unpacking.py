@@ -13,6 +13,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
+from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values import scalars
 from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.envelope import MAX_DEPTH
@@ -40,15 +41,16 @@ _MAX_NAME_LENGTH: Final = 256
 
 
 class Unpacker:
-    """Builds one value.
+    """Builds one value. With `plain_numbers`, numpy's scalars become Python's, which cannot overflow.
 
     Attributes:
         budget: has the estimated memory of what it has built.
     """
 
-    def __init__(self, restore: Restorer | None = None) -> None:
+    def __init__(self, restore: Restorer | None = None, *, plain_numbers: bool = False) -> None:
         self.budget = Budget()
         self._restore = restore
+        self._plain_numbers = plain_numbers
 
     def unpacking(self, packed: Packed) -> Steps[object]:
         """Return the value. Raises `TypedValueError`."""
@@ -154,6 +156,8 @@ class Unpacker:
                 joining = _joining_of(library)
                 for part in parts:
                     built.append((yield from joining(header, part, self.budget)))  # noqa: PERF401 - it yields
+                if self._plain_numbers and library == "numpy" and header[1:2] != ["array"]:
+                    return (yield from _mapping(to_sendable, built))
             case ["record" | "enum" | "row", str(name), *_]:
                 # The names are shared, but each stand-in's `repr` has them.
                 self.budget.spend(len(parts) * sum(len(str(each)) for each in header))

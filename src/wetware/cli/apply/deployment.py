@@ -272,7 +272,7 @@ class Deployment:
         if part.kind != "queue":
             return Change(part, "remove")
         jobs = Jobs(self._access, part.name)
-        for key in await jobs.schedules():
+        for key in await jobs.schedules(packed=True):
             planned = self.changes.get(Part("schedule", key, part.name))
             if planned is None or planned.action != "remove":
                 return Change(part, "keep", [f"its schedule {key!r} was not created by this application"])

@@ -231,7 +231,7 @@ def ls(*, queue: str | None, **options: Any) -> Result:
             await _warn_if_queue_is_missing(client, queue)
             return JobList(
                 [state async for state in jobs.states()],
-                await jobs.schedules(),
+                await jobs.schedules(packed=True),
                 await jobs.waiting(),
                 await jobs.is_paused(),
             )
@@ -414,7 +414,7 @@ def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -
             functions = None
             # An ordinary queue may have this name too, even while it has no jobs.
             if queue == FUNCTIONS_QUEUE and not (
-                existing or await jobs.has_program() or await jobs.schedules()
+                existing or await jobs.has_program() or await jobs.schedules(packed=True)
             ):
                 jobs = functions = client.functions
                 existing = {state.name async for state in jobs.states()}

@@ -408,7 +408,7 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
         if not remove:
             names = ("every", "cron", "zone", "priority", "skip_if_running", "group")
             await jobs.schedule(key, item, **{name: given[name] for name in names})
-        elif key in await jobs.schedules():
+        elif key in await jobs.schedules(packed=True):
             await jobs.unschedule(key)
         else:
             raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)

@@ -54,7 +54,7 @@ def _set_paused(
             raise CommandError(
                 f"{queue} is not a job queue with a program", exit_code=ExitCode.NOT_FOUND, hint=hint
             )
-        if schedule is not None and schedule not in await jobs.schedules():
+        if schedule is not None and schedule not in await jobs.schedules(packed=True):
             hint = f"`ww job ls {queue}` lists its schedules"
             raise CommandError(
                 f"{queue} has no schedule {schedule!r}", exit_code=ExitCode.NOT_FOUND, hint=hint

@@ -52,14 +52,18 @@ class Question:
         return "".join(c if c.isprintable() else " " for c in asked)
 
 
+def _format_argument(value: object) -> str:
+    return ELLIPSIS if isinstance(value, str) and value == ELLIPSIS else repr(value)  # it may be an array
+
+
 def format_call(name: str, arguments: Sequence[object], named: Mapping[str, object]) -> str:
     """Format a call in Python syntax. An HTTP request shows its method, URL and body."""
     if name == "request" and isinstance(request := named.get("request"), Mapping):
         arguments, named = (request.get("method"), request.get("url")), {}
         if request.get("body"):
             named = {"body": request["body"]}
-    given = [ELLIPSIS if value == ELLIPSIS else repr(value) for value in arguments]
-    given += [f"{name}={ELLIPSIS if value == ELLIPSIS else repr(value)}" for name, value in named.items()]
+    given = [*map(_format_argument, arguments)]
+    given += [f"{name}={_format_argument(value)}" for name, value in named.items()]
     return f"{name}({', '.join(given)})"
 
 

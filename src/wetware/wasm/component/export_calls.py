@@ -127,7 +127,9 @@ class ExportCalls:
     def _convert_arguments(self, function: FunctionType, content: bytes) -> list[object]:
         match decode_charged(content, self._arguments):
             case [list(positional), dict(named)] if len(positional) <= len(function.names):
-                named.pop(None, None)  # the shape of a typed call: WIT declares the types here
+                # A leash has judged what the shape of a typed call builds, which can differ from the data.
+                if named.pop(None, None) is not None:
+                    raise TypeError("with `typed`, a component takes only plain data: use lists and dicts")
             case _:
                 raise TypeError(f"too many or malformed arguments for {function.in_full():.300}")
         kinds, charge = function.signature.parameters, self._arguments

@@ -47,7 +47,7 @@ from wetware.work.node.function_tracebacks import with_user_frames
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.verified_answers import read_verified_answer
 from wetware.work.results import MAX_OUTPUT_BYTES
-from wetware.work.stored_values import for_program
+from wetware.work.stored_values import for_function, for_program
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
@@ -246,7 +246,7 @@ class FunctionExecutionStep(StepRecords):
             await python.import_built_ins(names)
         name = self._task.answer_address_prefix(self._place.key)
         source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
-        arguments = [for_program(each, given.spec) for each in given.arguments]
+        arguments = for_function(given.arguments, given.spec)
         return await self._run_snippet(python, source, {"__arguments": arguments})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:

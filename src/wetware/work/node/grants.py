@@ -109,7 +109,7 @@ def capability_for_grant(node: AccountSession, grant: Any, waits: JobWaits | Non
         case {"kind": "queue", "name": str(name)} if waits is not None:
             return exported(_AwaitedQueue(Jobs(_SessionAccess(node), name, data_only=True), waits))
         case {"kind": "functions"} if waits is not None:
-            return exported(_AwaitedFunctions(Functions(_SessionAccess(node)), waits))
+            return exported(_AwaitedFunctions(Functions(_SessionAccess(node), data_only=True), waits))
         case {"kind": "queue", "name": str(name)}:
             return Jobs(_SessionAccess(node), name).capability
         case {"kind": "service", "name": str(name)}:
