@@ -53,7 +53,6 @@ MEANINGS: Final = {
     "step_limits": "A table with the `deadline`, `cpu` and `output` of each piece of code, and of each "
     "command that has a timeout. The default deadline is five minutes; "
     "it does not shorten a command's timeout.",
-    "typed": "Whether inputs and results [keep their types](values.md).",
     "values": "Variables that the code starts with, as a table.",
     "where": 'The conditions that a node must meet, as a list such as `["gpu=yes"]`.',
 }

@@ -67,7 +67,7 @@ async def test_tenants_take_turns_at_long_gets(tmp_path, taken):
 
 @pytest.mark.parametrize("is_guest", [False, True])
 async def test_only_the_jobs_of_a_guest_are_checked_in_steps(is_guest, taken):
-    jobs = Jobs(None, "queue", data_only=is_guest)
+    jobs = Jobs(AsyncMock(**{"call_with_record_store.return_value": {}}), "queue", data_only=is_guest)
     with pytest.raises(LocalError, match="invalid job key"):
         await jobs.add([*WORDS, ""])
     assert bool(taken) == is_guest

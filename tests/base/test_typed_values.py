@@ -174,6 +174,43 @@ def test_attributes_of_a_frame_are_not_copied_for_each_column(monkeypatch):
     assert received(sent(frame), [User]).attrs == frame.attrs
 
 
+def test_subclass_is_sent_as_the_class_that_its_annotation_names():
+    admin = dataclasses.make_dataclass("Admin", [("level", int, 0)], bases=(User,))
+    for value in admin("ada", 5), received(sent(admin("ada", 5))):
+        assert received(sent([value], list[User]), [User, admin]) == [User("ada")]
+
+
+def test_dataclass_is_rebuilt_equal_or_refused():
+    @dataclasses.dataclass
+    class Price:
+        net: int
+        gross: int = dataclasses.field(init=False)
+
+        def __post_init__(self):
+            self.net = abs(self.net)
+            self.gross = 2 * self.net
+
+    assert received(sent(Price(1)), [Price]) == Price(1)
+    for field in "net", "gross":
+        changed = Price(1)
+        setattr(changed, field, -1)
+        with pytest.raises(TypedValueError, match=f"Price.{field} must be"):
+            received(sent(changed), [Price])
+
+
+def test_aware_datetime_of_a_model_keeps_its_zone():
+    meeting = pydantic.create_model("Meeting", at=(pydantic.AwareDatetime, ...))
+    zone = samples.ZoneInfo("Europe/Berlin")
+    assert received(sent(meeting(at=dt.datetime(2027, 1, 1, tzinfo=zone))), [meeting]).at.tzinfo is zone
+
+
+def test_member_without_its_class_works_like_its_text_or_number():
+    red, off = received(sent([Colour.RED, samples.Level.OFF]))
+    assert (red.upper(), f"{red:>4}", off < 1, off + 1, red != Colour.RED) == ("RED", " red", True, 1, False)
+    assert repr(as_declared([red, off], tuple[str, int])) == "('red', 0)"
+    assert plain_data.encode_converted([red, off]) == b'["red",0]'
+
+
 def test_declared_set_takes_repetitions_but_no_slow_comparisons():
     assert as_declared(["1.5"] * 4000, set[Decimal]) == {Decimal("1.5")}
     large = [each * sys.hash_info.modulus << 13_000 for each in range(20)]

@@ -12,7 +12,18 @@ from guests_fixtures import PYTHON_GUESTS
 from shared_nodes import kill_processes
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
-from wetware import Cluster, Exports, Membrane, Node, NotRunnableError, Usage, WetwareError, connect, leash
+from wetware import (
+    Cluster,
+    Exports,
+    Membrane,
+    Node,
+    NotRunnableError,
+    TypedClient,
+    Usage,
+    WetwareError,
+    connect,
+    leash,
+)
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
@@ -104,6 +115,15 @@ async def test_every_kind_of_value_passes_in_both_directions(start):
     }
     assert await plugin.echo([A_LINE, other]) == [A_LINE, other]
     assert await plugin.relay([A_LINE, other]) == [other, A_LINE]
+
+
+@IN_THE_NODE
+async def test_typed_call_of_an_export_takes_only_plain_data(start):
+    process, _ = await start(CALCULATOR)
+    calculator = await process.capability(TypedClient)
+    assert await calculator.same(["read"]) == ["read"]
+    with pytest.raises(TypeError, match="takes only plain data"):
+        await calculator.same({"read"})
 
 
 @IN_THE_NODE

@@ -148,6 +148,8 @@ async def test_job_without_the_option_says_that_its_value_was_dropped(tmp_path, 
         await jobs.add(["later"], delay="1h")
         await jobs.use("item", typed=True)
         assert "were added without `typed`" in caplog.text
+        await jobs.use("item")
+        assert "is no longer `typed`" in caplog.text
 
 
 @pytest.mark.slow

@@ -1,5 +1,6 @@
 """Published messages reach the node in order, batched per loop iteration, and are always flushed."""
 
+import array
 import asyncio
 
 import pytest
@@ -41,7 +42,7 @@ async def test_message_that_is_not_bytes_is_refused_and_costs_no_other():
                 buffer = bytearray(b"kept")
                 await topic.publish(buffer)
                 buffer.clear()
-                for wrong in ("text", [1], 5, None):
+                for wrong in ("text", [1], 5, None, array.array("i", [1])):
                     with pytest.raises(LocalError, match="must be bytes"):
                         await topic.publish(b"with it", wrong)
                 await topic.publish(b"last")

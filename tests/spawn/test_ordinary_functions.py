@@ -72,6 +72,10 @@ def last(number: int, session: "Unresolved"):  # noqa: F821
     return [session, number]
 
 
+def optional(number: int, *, session=None):
+    return [session, number]
+
+
 class Shop:
     @by_keyword
     def last(self, number: int, session):
@@ -83,6 +87,7 @@ class Shop:
     [
         *(by_name(first), by_position(first), by_keyword(last), by_default(last), Shop().last),
         *(capped(by_position(first)), functools.partial(by_position(first))),
+        *(functools.lru_cache(by_default(last)), by_default(optional)),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):
@@ -160,11 +165,25 @@ async def test_call_that_awaits_approval_is_charged_for_the_contents_of_its_reco
 async def test_numbers_of_numpy_cannot_overflow_in_an_approval_callback():
     import numpy as np
 
-    def buy(count: int, price: int, _sizes=None):
-        return count * price
+    def buy(count, price, _sizes=None):
+        return int(count) * int(price)
 
     leashed = leash(buy, ask=lambda call: "buy(" in str(call) and call.arguments[0] * call.arguments[1] < 500)
     call = TypedClient(hook_of(leashed.client))
     assert await call(np.uint8(2), np.uint8(200), np.ones(2)) == 400
     with pytest.raises(PermissionError):
         await call(np.uint8(200), np.uint8(200))
+
+
+async def test_callback_gets_typed_arguments_as_the_annotations_convert_them():
+    seen = []
+
+    def book(day: dt.date, rooms: list[int], *, order: Order):
+        seen.append(((day,), {"rooms": rooms, "order": order}))
+
+    leashed = leash(book, ask=lambda call: seen.append((call.arguments, call.named)) or True)
+    call = TypedClient(hook_of(leashed.client))
+    await call("0001-01-01", rooms=(1,), order={"total": 5})
+    with pytest.raises(PermissionError, match="day must be a date"):
+        await call("soon", [], order={"total": 5})
+    assert seen == [((dt.date.min,), {"rooms": [1], "order": Order(Decimal(5))})] * 2

@@ -96,7 +96,7 @@ def _keep_sent_fields(
     if dumped is value:
         return convert(value, declared=declared)
     if conversion_of(kind) in {"model", "dataclass"}:
-        _, fields = (declared or declared_as(kind)).fields_of_record(kind)
+        chosen, fields = (declared or declared_as(kind)).fields_of_record(kind)
         if is_root_model(kind):
             for name, (_, inner) in fields.items():
                 return _keep_sent_fields(getattr(value, name), dumped, inner, convert, rebuild)
@@ -109,7 +109,7 @@ def _keep_sent_fields(
                 for name, (key, inner) in fields.items()
                 if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
             }
-            return rebuild(value, sent)
+            return rebuild(chosen, sent)
     original = value
     if not isinstance(value, dict | list | tuple):  # or a deque would hide its records from the rules below
         value = _as_built_in(value)
@@ -145,8 +145,8 @@ def convert_record(
 ) -> object:
     """Return the sent fields of a dataclass or model, or else the record. Raises `HintMismatchError`.
 
-    `convert` gets each remaining value and its `declared`. `rebuild` gets each record or container, and the
-    dict or list of its converted parts.
+    `convert` gets each remaining value and its `declared`. `rebuild` gets each container or the class by
+    which a record is sent, and the dict or list of its converted parts.
     """
     declared = declared or declared_as(record.__class__)
     try:

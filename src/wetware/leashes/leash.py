@@ -31,7 +31,7 @@ import time
 from collections.abc import Collection, Mapping
 from copy import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 
 from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
@@ -62,6 +62,8 @@ from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallParams
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
+from wetware.spawn.decorated import open_signature
+from wetware.spawn.error_messages import shown_message
 from wetware.spawn.exports import LocalExports
 from wetware.spawn.host_objects import (
     MAX_ARGUMENT_BYTES,
@@ -69,6 +71,7 @@ from wetware.spawn.host_objects import (
     as_capability,
     exported_method_names,
 )
+from wetware.spawn.typed import converting_arguments, with_built_size
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -423,12 +426,7 @@ class Leash:
                         dedup_key=_identity_of(crossing, info, decoded),
                     )
                 else:
-                    call = LeashedCall(
-                        name or self._name, tuple(positional), named, done=False, began=time.time()
-                    )
-                    answer = ask.who(call)
-                    if inspect.isawaitable(answer):
-                        answer = await answer
+                    answer = await self._ask_callback(ask.who, crossing, decoded, size)
         except LimitError as error:
             return self._forward_or_respond(crossing, info, decoded, str(error))
         except asyncio.CancelledError:
@@ -441,6 +439,32 @@ class Leash:
         return self._forward_or_respond(
             crossing, info, decoded, f"{who or 'the user'} did not permit it{detail}"
         )
+
+    async def _ask_callback(
+        self,
+        callback: Callable[[LeashedCall], object],
+        crossing: Crossing,
+        decoded: tuple[str, Arguments],
+        size: int,
+    ) -> object:
+        """Return a callback's answer. Typed arguments are first converted, as they will be for the function."""
+        name, arguments = decoded
+        positional, named = arguments
+        built = 0
+        if isinstance(arguments, _TypedArguments) and (function := self._functions.get(name)):
+            steps = with_built_size(converting_arguments(function, arguments))
+            try:
+                (args, kwargs), built = await in_steps_for(crossing.params, steps, size)
+            except Exception as error:  # noqa: BLE001 - a validator may raise anything
+                return shown_message(error) if isinstance(error, TypeError) else "its arguments are invalid"
+            by_name = {**dict(zip(open_signature(function).parameters, args, strict=False)), **kwargs}
+            positional = list(args[: len(positional)])
+            named = {key: by_name[key] for key in named}
+        with self._waiting.holding(built, crossing.params.sender):
+            answer = callback(
+                LeashedCall(name or self._name, tuple(positional), named, done=False, began=time.time())
+            )
+            return await answer if inspect.isawaitable(answer) else answer
 
     def _new_call_record(
         self, name: str, arguments: Arguments, *, error: str = "", done: bool
@@ -525,6 +549,11 @@ def _decode_plain_result(content: bytes) -> object:
     return f"{len(content)} bytes" if is_large else opened(plain_data.decode(content)).plain
 
 
+class _TypedArguments(NamedTuple):
+    positional: list[object]
+    named: dict[str, object]
+
+
 def _decode_call(
     crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
 ) -> Steps[tuple[str, Arguments, int]]:
@@ -554,7 +583,8 @@ def _decode_call(
     except TypedValueError as error:  # the target may have a library that this program lacks
         raise FailedError(f"a leash cannot read the arguments: {error}") from None
     # Their plain data is measured, because a record or a set would hide its contents.
-    return params.method, arguments, built + (yield from measuring((params.method, packed.plain)))
+    size = yield from measuring((params.method, packed.plain))
+    return params.method, _TypedArguments(*arguments), built + size
 
 
 def _identity_of(crossing: Crossing, info: MethodInfo | None, decoded: object) -> str:

@@ -24,7 +24,7 @@ _VARIADIC: Final = (_PARAMETER.VAR_POSITIONAL, _PARAMETER.VAR_KEYWORD)
 
 
 class _Supplied(NamedTuple):
-    """The arguments that a wrapper adds. If one of `only_if_absent` has a default, it only replaces that."""
+    """The arguments that a wrapper adds. If one of `only_if_absent` has a default besides None, it stays."""
 
     positions: Collection[int] = ()
     keywords: Collection[str] = ()
@@ -51,15 +51,20 @@ def supplied_names(function: object) -> set[str]:
     return set()
 
 
-def _wrapper_of(function: object) -> FunctionType | None:
+def _wrapper_of(function: object) -> object:
     own = function.__func__ if inspect.ismethod(function) else function
-    if inspect.isfunction(own) and "__wrapped__" in vars(own) and "__signature__" not in vars(own):
-        return own
-    return None
+    attributes = vars(own) if inspect.isroutine(own) and hasattr(own, "__dict__") else {}
+    return own if "__wrapped__" in attributes and "__signature__" not in attributes else None
 
 
-def _open_parameters(wrapper: FunctionType) -> list[inspect.Parameter]:
+def _is_placeholder(default: object) -> bool:
+    return default is None or default is _PARAMETER.empty
+
+
+def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
     inner = open_signature(vars(wrapper)["__wrapped__"]).parameters
+    if not inspect.isfunction(wrapper):  # such as `lru_cache`, which passes its arguments on
+        return list(inner.values())
     own = inspect.signature(wrapper, follow_wrapped=False).parameters
     if own.keys() < inner.keys() and not any(each.kind in _VARIADIC for each in own.values()):
         return list(own.values())
@@ -68,7 +73,7 @@ def _open_parameters(wrapper: FunctionType) -> list[inspect.Parameter]:
     needs_keywords = False
     for position, each in enumerate(inner.values()):
         is_positional = each.kind <= _PARAMETER.POSITIONAL_OR_KEYWORD
-        is_overridable = each.name in supplied.only_if_absent and each.default is not each.empty
+        is_overridable = each.name in supplied.only_if_absent and not _is_placeholder(each.default)
         is_named = each.name in supplied.keywords and not is_overridable
         if is_named or (is_positional and position in supplied.positions):
             # A later argument by position would land on the one that is supplied by name.

@@ -324,6 +324,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             return value
         if isinstance(value, EnumMember) and issubclass(concrete, enum.Enum):
             return _member_for(value, concrete, name)
+        if isinstance(value, Record) and dataclasses.is_dataclass(concrete):
+            return (yield from _convert_fields(value.__plain__(), concrete, name, is_exact=True))
         value = _data_for(value, concrete)
     if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
@@ -365,7 +367,9 @@ def _holds_items(value: object, concrete: type) -> bool:
 
 def _is_subtype(value: object, concrete: type) -> bool:
     """Return whether a value can stand for its base class. It must be comparable with its instances."""
-    return concrete in type(value).__mro__ and concrete.__name__ != "date" and class_name(value) != "NaTType"
+    if isinstance(value, EnumMember) or type(value).__name__ == "NaTType":
+        return False
+    return concrete in type(value).__mro__ and concrete.__name__ != "date"
 
 
 def _member_for(value: EnumMember, kind: type[enum.Enum], name: str) -> enum.Enum:
@@ -395,7 +399,7 @@ def _data_for(value: object, concrete: type) -> object:
     if isinstance(value, PurePosixPath) and issubclass(concrete, PurePath):
         return str(value)
     is_number = type(value).__module__ == "numpy" and type(value).__name__ != "ndarray"
-    if (is_number and concrete in _SCALAR_TYPES) or _is_listed(concrete):
+    if is_number and concrete in _SCALAR_TYPES:
         return to_sendable(value)
     return value
 
@@ -493,6 +497,8 @@ def _build(value: object, kind: Any, name: str) -> Steps[object]:
             return kind(seconds=value)
         raise TypeError(f"{name} must be a number of seconds")
     if conversion_of(kind) == "seconds" or _is_listed(kind):
+        if type(value).__module__ == "datetime":  # its text would lose the name of its zone
+            return _validated(partial(_validator(kind), value), name)
         if not isinstance(value, str) or len(value) > _MAX_TEXT_LENGTH:
             raise TypeError(f"{name} must be text of up to {_MAX_TEXT_LENGTH} characters")
         yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
@@ -678,7 +684,7 @@ def _accepted_types(kind: type) -> dict[str, object]:
     return {name: hint for name, hint in hints.items() if name in sent_fields(kind)}
 
 
-def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
+def _convert_fields(value: Any, concrete: Any, name: str, *, is_exact: bool = False) -> Steps[Any]:
     if hasattr(concrete, "__pydantic_fields__") or hasattr(concrete, "__pydantic_model__"):
         return (yield from _build_model(value, concrete, name))
     declared = _accepted_types(concrete)
@@ -690,11 +696,24 @@ def _convert_fields(value: Any, concrete: Any, name: str) -> Steps[Any]:
         if type(item) is not declared[key] or type(item) not in _SCALAR_TYPES:
             fitted[key] = yield from _convert_to_type(item, declared[key], part(f"{name}.{key}"))
             yield 1
+    if is_exact:
+        return _rebuilt(concrete, fitted, name)
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class
     if missing := concrete.__required_keys__ - value.keys():
         raise TypeError(f"{name} is missing the required key {min(missing)!r}")
     return fitted
+
+
+def _rebuilt(kind: type, fields: Mapping[str, object], name: str) -> object:
+    """Build a dataclass as it was sent. Only its constructor sets fields, so that its checks still apply."""
+    computed = {each.name for each in dataclasses.fields(kind) if not each.init}
+    built = kind(**{key: item for key, item in fields.items() if key not in computed})
+    for key, item in fields.items():
+        own = getattr(built, key, None)
+        if own is not item and own != item:
+            raise TypeError(f"{name}.{key} must be what {kind.__name__}() makes of it: send a dictionary")
+    return built
 
 
 def _type_error(value: Any, kind: Any, name: str) -> TypeError:

@@ -235,8 +235,7 @@ class Jobs(PausableQueue, JobOutputs):
             cid = await self._access.blobs(lambda blobs: blobs.put(source, pin=False, name=self.name))
             use = replace(use, source=b"", blob=str(cid))
         check_size("the program of a queue", use.content(), MAX_PROGRAM_BYTES)
-        if "typed" in stored:
-            await self._warn_of_plain_items()
+        await self._warn_of_plain_items(typed="typed" in stored)
         self._program_just_set = True
         self.warn(await self._access.refusal_reason({**stored, "where": use.where}))
         while True:
@@ -363,11 +362,13 @@ class Jobs(PausableQueue, JobOutputs):
                 return bool(QueueConfig.read(item.value).spec.get("typed"))
         return False
 
-    async def _warn_of_plain_items(self) -> None:
-        """Warn if a queue that is about to become typed has items without their types."""
-        if not await self._is_typed() and (
-            (await self._some_unfinished())[0] or await self.schedules(packed=True)
-        ):
+    async def _warn_of_plain_items(self, *, typed: bool) -> None:
+        """Warn if a change of the option `typed` gives the program items without their types."""
+        if await self._is_typed() == typed:
+            return
+        if not typed:
+            _log.warning("%r is no longer `typed`, so even its waiting jobs get plain data", self.name)
+        elif (await self._some_unfinished())[0] or await self.schedules(packed=True):
             _log.warning(
                 "the waiting jobs and the schedules of %r were added without `typed`, so their items stay "
                 "plain data: remove them, and add them again",

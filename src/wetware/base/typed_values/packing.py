@@ -204,7 +204,7 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return _refuse(value) if record is value else record
     if conversion == "row mapping" or (declared and isinstance(value, Record)):
         fields = value.__plain__() if isinstance(value, Record) else dict(cast("Mapping[str, object]", value))
-        return _like(value, _selected(fields, declared))
+        return _like(_meant(value, declared), _selected(fields, declared))
     if declared is None or not _may_have_fields(value):
         return value
     if isinstance(value, Enum | EnumMember) and declared.takes_as_record(value):
@@ -212,12 +212,20 @@ def _selected(value: object, declared: Declared | None = None) -> object:
     if isinstance(value, set | frozenset):
         return _like(value, _selected(list(value), declared))
     if isinstance(value, dict) or declared.takes_as_record(value):
-        return _like(value, {key: _selected(*part) for key, part in declared.entries_of(value).items()})
+        entries = {key: _selected(*part) for key, part in declared.entries_of(value).items()}
+        return entries if type(value) is dict else _like(_meant(value, declared), entries)
     if isinstance(value, list | tuple) or conversion == "row":
         items = value if isinstance(value, list) else tuple(cast("Iterable[object]", value))
         return _like(value, [_selected(*part) for part in declared.items_of(items)])
     if not declared.names_class(kind):  # a frame has all its columns, although the hint is `list[User]`
         raise declared.mismatch(kind)
+    return value
+
+
+def _meant(value: object, declared: Declared | None) -> object:
+    """Return the one record that a hint names, or else the value, whose class may have further fields."""
+    if declared and declared.has_only_records and len(declared.records) == 1:
+        return next(iter(declared.records))
     return value
 
 
@@ -234,7 +242,7 @@ def _like(original: object, parts: object) -> object:
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
     if isinstance(parts, dict) and not isinstance(original, dict):
-        return Record(class_name(original), parts)
+        return Record(original.__name__ if isinstance(original, type) else class_name(original), parts)
     if isinstance(parts, list) and (fields := _fields_of_row(original)) is not None:
         return Row.of(class_name(original), fields, parts)
     return _refuse(original)

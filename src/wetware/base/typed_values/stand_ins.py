@@ -7,7 +7,7 @@ could take it for one of its hooks, such as `__array_interface__`.
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Self, cast
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -47,7 +47,7 @@ class Record(StandIn):
             return self._values[name]
         if name in ("get", "items", "keys", "values"):
             return getattr(self._values, name)
-        raise AttributeError(f"this {self._class_name} has no field {name!r}; its methods were not sent")
+        raise AttributeError(f"this {self._class_name} has no {name!r}; `list(record)` has all that was sent")
 
     def __setattr__(self, name: str, value: object) -> None:
         if name.startswith("_"):
@@ -82,7 +82,10 @@ class Record(StandIn):
 class EnumMember(StandIn):
     """The `name` and the `value` of an enum's member. It equals that value, and prints like it."""
 
-    __slots__ = ("_class_name", "name", "value")
+    def __new__(cls, _enum: str, _name: str | None, value: object) -> Self:
+        if type(value) is str:
+            return cast("Self", str.__new__(_TextMember, value))
+        return cast("Self", int.__new__(_IntegerMember, value)) if type(value) is int else object.__new__(cls)
 
     def __init__(self, enum: str, name: str | None, value: object) -> None:
         self._class_name = enum
@@ -94,9 +97,15 @@ class EnumMember(StandIn):
 
     def __eq__(self, other: object) -> bool:
         # A `StrEnum` equals its value, which is all that a function with a `str` parameter gets.
-        if isinstance(other, Enum | EnumMember) and not isinstance(other, str | int):
+        if isinstance(other, EnumMember) or (isinstance(other, Enum) and not isinstance(other, str | int)):
             return self._class_name == class_name(other) and self.value == other.value
         return self.value == other
+
+    def __ne__(self, other: object) -> bool:  # or that of `str` or `int` would apply
+        return not self == other
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return EnumMember, (self._class_name, self.name, self.value)
 
     def __hash__(self) -> int:
         return hash(self.value)
@@ -109,6 +118,16 @@ class EnumMember(StandIn):
 
     def __repr__(self) -> str:
         return f"<{self._class_name}.{self.name}: {self.value!r}>"
+
+
+class _TextMember(EnumMember, str):
+    """A member that works like that of a `StrEnum`."""
+
+    __slots__ = ()
+
+
+class _IntegerMember(EnumMember, int):
+    """A member that works like that of an `IntEnum`."""
 
 
 class Row(tuple[object, ...]):  # noqa: SLOT001 - its fields are in its `__dict__`

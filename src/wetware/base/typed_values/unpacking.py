@@ -173,6 +173,7 @@ class Unpacker:
                 _of_type(str, list(chain.from_iterable(self._rows(parts))))
                 return _mapping(lambda row: Record(name, row.copy()), _of_type(dict, parts))
             case ["enum", str(name), str() | None as member]:
+                self.budget.spend(3 * _OBJECT_BYTES * len(parts))  # each has a `__dict__`
                 return _mapping(partial(EnumMember, name, member), parts)
             case ["row", str(name), *fields]:
                 self.budget.spend(_OBJECT_BYTES * len(parts))

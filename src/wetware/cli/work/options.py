@@ -103,7 +103,9 @@ def source_options(command: F, *, deadline: str = "") -> F:
     packages = click.option(
         "--package", "packages", multiple=True, help="A package that may be imported. Repeatable."
     )
-    return where_option(file_option(packages(resource_options(limit_options(command, deadline=deadline)))))
+    typed = click.option("--typed", is_flag=True, help="Keep the types of inputs and results, such as dates.")
+    command = resource_options(limit_options(command, deadline=deadline))
+    return where_option(file_option(packages(typed(command))))
 
 
 def read_input(name: str) -> bytes:
@@ -174,6 +176,7 @@ async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str,
     spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
     found = {
         **spec,
+        "typed": given.pop("typed"),
         "where": given.pop("where", ()),
         **await pop_resource_options(client, given),
         "limits": limit_arguments_from_options(given),

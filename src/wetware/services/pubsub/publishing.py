@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.local import LocalCap
@@ -144,12 +144,11 @@ class Publisher:
 
 def _as_bytes(message: object) -> bytes:
     """Copy a buffer, or refuse a message. Later, it would fail the messages that are sent with it."""
-    try:
-        return bytes(memoryview(cast("bytes", message)))
-    except (TypeError, ValueError):
+    if not isinstance(message, bytes | bytearray | memoryview):
         raise LocalError(
             f"a message must be bytes, not {type(message).__name__}: encode it, as with `text.encode()`"
-        ) from None
+        )
+    return bytes(message)
 
 
 def _end_of_batch(messages: Sequence[bytes], at: int) -> int:
