@@ -15,6 +15,7 @@ from wetware.guest.runner.hints import hint
 def guest(monkeypatch):
     """Provide the modules under test, as in a sandbox without subprocesses."""
     monkeypatch.setattr(commands, "spawning", None)
+    monkeypatch.setenv("PATH", "/nonexistent")  # or the pip of an active venv would really install packages
     return SimpleNamespace(commands=commands, translate=translation.translate, hint=hint)
 
 
