@@ -40,7 +40,7 @@ class FakeSandboxes:
 async def test_timeout_of_an_unnamed_sandbox_is_renewed_until_it_is_closed(failures):
     sandboxes = FakeSandboxes(failures)
     find_node = AsyncMock(return_value=SimpleNamespace(sandboxes=sandboxes))
-    backend = await KeptBackend.create(find_node, template="", name=None, env=None)
+    backend = await KeptBackend.create(find_node, template="", name=None, env=None, typed=None)
     await asyncio.sleep(10 * ORPHAN_SECONDS)
     assert not sandboxes.expired.is_set()
     await backend.close(delete=False)

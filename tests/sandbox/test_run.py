@@ -76,7 +76,9 @@ async def test_async_output_callback_is_awaited(node):
 
 async def test_non_plain_value_is_returned_as_repr(node):
     result = await node.run("{1, 2}")
-    assert (result.value, result.value_repr) == (None, "{1, 2}")
+    assert (result.value, result.value_repr) == ([1, 2], "{1, 2}")
+    result = await node.run("1j")
+    assert (result.value, result.value_repr) == (None, "1j")
     with pytest.raises(LocalError, match="object is not plain data"):
         await node.run("x", values={"x": object()})
 

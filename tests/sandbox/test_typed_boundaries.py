@@ -6,6 +6,7 @@ import pickle
 from decimal import Decimal
 from pathlib import Path
 
+import click
 import pytest
 import typed_samples as samples
 from guests_fixtures import PYTHON_GUESTS
@@ -17,6 +18,7 @@ from wetware.agents.answers import format_value
 from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.base.plain_values import HAS_NOTED_DECIMAL
 from wetware.cli.work.job import JobDetails
+from wetware.cli.work.options import source_options, source_spec
 from wetware.testing.functions import run_function
 from wetware.wasm.python import data_package
 
@@ -169,6 +171,12 @@ async def test_function_under_test_gets_typed_arguments_and_answers(node):
     source = "async def f(price):\n    return price + await expect('postage')"
     run = await run_function(node, source, Decimal(19), answers=[Decimal("4.90")], typed=True)
     assert run.result.value == Decimal("23.90")
+
+
+async def test_command_line_has_the_option():
+    command = click.command()(source_options(lambda **_: None))
+    for words, wanted in [(["--typed"], True), ([], None)]:
+        assert (await source_spec(None, command.make_context("use", words).params)).get("typed") is wanted
 
 
 async def test_agents_refuse_the_option(node):

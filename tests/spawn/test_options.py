@@ -36,7 +36,7 @@ KINDS = {
     "guest spawn": {*ChildSpec.__annotations__},
     "run": {*run.RunSpec.__annotations__},
     "interpreter": {*interpreter.InterpreterSpec.__annotations__},
-    "agent": {*SessionSpec.__annotations__},
+    "agent": {*SessionSpec.__annotations__} - {"typed"},
     "queue": {*JobSpec.__annotations__},
     "service": {*ServiceSpec.__annotations__},
     "function": {*FunctionSpec.__annotations__},

@@ -447,7 +447,7 @@ class Leash:
         decoded: tuple[str, Arguments],
         size: int,
     ) -> object:
-        """Return a callback's answer. Typed arguments are first converted, as they will be for the function."""
+        """Return a callback's answer. Typed arguments are first converted, as for the function."""
         name, arguments = decoded
         positional, named = arguments
         built = 0
