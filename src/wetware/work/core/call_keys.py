@@ -1,4 +1,4 @@
-"""Gives the calls of a durable function their idempotency keys. No I/O.
+"""Gives the calls of a durable function or a job their idempotency keys. No I/O.
 
     work/ACCOUNT/functions/early/KEY/ID/keys-T      the `CarriedKeys` with which step T starts
 
@@ -19,6 +19,7 @@ import contextlib
 import struct
 from collections import Counter
 from dataclasses import dataclass
+from hashlib import blake2b
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
@@ -37,6 +38,8 @@ CARRIED_KEYS_META_ENTRY: Final = "ww.keys=1"
 CARRIED_KEYS_PREFIX: Final = "keys-"
 """Stored among the early answers, so that older nodes also delete it with the next saved state."""
 MAX_CARRIED_CALLS: Final = 10_000
+MAX_COUNTED_CALLS: Final = 100_000
+"""Further distinct calls share one count, which bounds the node's memory. Their keys depend on their order."""
 MARGIN_SECONDS: Final = 60.0
 """Covers the differences between clocks, and a lost node that keeps running for a while."""
 _COUNT: Final = struct.Struct(">8sI")
@@ -88,10 +91,19 @@ class CallKeys:
                 self._counts.update(dict(_COUNT.iter_unpack(counts)))
                 self._step, self._seconds = found.step, max(found.seconds, interrupted)
 
+    @classmethod
+    def of_job(cls, job: RecordKey, runs: AttemptHistory) -> CallKeys:
+        """Return a job's keys. The node and the time of its first attempt distinguish it from namesakes."""
+        first = ascii([attempt[1:3] for attempt in runs.attempts[:1]])
+        instance = blake2b(first.encode(), digest_size=16).hexdigest()
+        return cls(job._replace(key=f"{job.key}/{instance}"), 0, None, 0.0)
+
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
         """Count a call, and return its key. `arguments` is a hash."""
         first = idempotency_key_of(self._identity, self._step, name, method, arguments, 0)
         call = bytes.fromhex(first)[:8]
+        if call not in self._counts and len(self._counts) >= MAX_COUNTED_CALLS:
+            call = b""
         repeated = self._counts[call]
         self._counts[call] += 1
         if not repeated:

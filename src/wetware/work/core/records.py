@@ -29,7 +29,7 @@ import math
 import re
 import sys
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
@@ -256,6 +256,8 @@ class AttemptHistory(Record):
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
+            A job's first attempt stays in front, because its idempotency keys derive from that. Once `retry`
+            or the length of the list has displaced it, it has the number 0, and is not shown.
         priority, files, group: the job's priority, files and group, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
     """
@@ -265,6 +267,13 @@ class AttemptHistory(Record):
     files: str = ""
     trace: str = ""
     group: str = ""
+
+    def with_first_attempt_of(self, earlier: AttemptHistory) -> AttemptHistory:
+        """Return this history of a job, starting with the same attempt as its `earlier` one."""
+        first = next(iter(earlier.attempts), None)
+        if not isinstance(first, list) or (self.attempts and self.attempts[0][:3] == first[:3]):
+            return self
+        return replace(self, attempts=[[0, *first[1:]], *self.attempts])
 
 
 @dataclass(frozen=True, slots=True)

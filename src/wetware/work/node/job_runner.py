@@ -29,6 +29,7 @@ from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.lineage import starting_child
+from wetware.work.core.call_keys import CallKeys
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
 from wetware.work.core.records import (
@@ -190,9 +191,10 @@ class JobRunner(TaskRunner[Job]):
 
     async def _stored_attempts(self, place: RecordKey, task: Job) -> AttemptHistory:
         """Return the previous attempts of a job."""
-        if (
-            not task.begun and not tracing.is_enabled()
-        ):  # before the first attempt, it has only the trace link
+        use = self._config_of_queue(place.queue)
+        needs_keys = use is not None and use.spec.get("capabilities")
+        # Before the first attempt, the record has only the trace link, and what `retry` keeps for the keys.
+        if not (task.begun or needs_keys or tracing.is_enabled()):
             return AttemptHistory([], task.priority, task.files, group=task.group)
         stored = read_stored_attempts(await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX)))
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
@@ -202,7 +204,8 @@ class JobRunner(TaskRunner[Job]):
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
-        runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
+        runs = start_attempt(runs, task.begun + 1, self.worker.name, time.time()).with_first_attempt_of(runs)
+        self._runs[place] = runs
         claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
 
@@ -274,7 +277,7 @@ class JobRunner(TaskRunner[Job]):
                 node, use, item = await self._load_run_inputs(place, task, use)
                 # A label, because the process's name is its `sys.argv[0]` and selects its preloaded image.
                 with starting_child(f"job in {place.name}", attempt.number - 1):
-                    result = await attempt.supervise(_run(node, use, item, attempt))
+                    result = await attempt.supervise(_run(node, use, item, attempt, runs))
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
@@ -481,9 +484,14 @@ async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
-async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt) -> Result:
+async def _run(
+    node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt, runs: AttemptHistory
+) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
-    spec, place = await resolve_spec(node, use.spec, JobSpec, waits=attempt.waits), attempt.place
+    place = attempt.place
+    spec = await resolve_spec(
+        node, use.spec, JobSpec, CallKeys.of_job(place, runs).next_key, waits=attempt.waits
+    )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
