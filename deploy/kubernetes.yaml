@@ -50,7 +50,7 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
       automountServiceAccountToken: false # wetware does not use the Kubernetes API
-      terminationGracePeriodSeconds: 90 # a minute to save sandboxes, then --grace and draining
+      terminationGracePeriodSeconds: 120 # a minute to save sandboxes, then --grace and draining
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001

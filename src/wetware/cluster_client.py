@@ -57,6 +57,7 @@ from wetware.schema.cluster_capnp import View_Handler_Server
 from wetware.work_methods import RemoteWorkMethods
 
 if TYPE_CHECKING:
+    import threading
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 
     from wetware.capnp.rpc.vat import Connection
@@ -324,6 +325,29 @@ class ClusterClient(RemoteWorkMethods):
         from wetware.client.reconnecting import find_process
 
         return await find_process(self, address)
+
+    async def provide(
+        self, name: str, target: object, *, stop: asyncio.Event | threading.Event | None = None
+    ) -> None:
+        """Run a worker: serve an object under a cluster-wide name, and reconnect whenever that is needed.
+
+        An account's workers of one name share its calls. When stopped or cancelled, the worker first finishes
+        the calls that have begun. All nodes need version 0.4.
+
+        Args:
+            name: the name, which starts with `cluster/`.
+            target: a function or an object, whose synchronous methods run in threads; or a result of
+                `exported`.
+            stop: makes this method return. Without it, SIGTERM does, unless the program handles that signal.
+
+        Raises:
+            LocalError, RemoteError: the first registration was refused. Later errors are logged.
+        """
+        from wetware.client.worker import NamedWorker, stop_event
+
+        worker = NamedWorker(self, str(self.key.peer), name, target)
+        with stop_event(stop) as event:
+            await worker.run(event, lambda: self._search is None and self.connection.is_closed)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send an idempotent request, and retry it on another node if the connection is lost.

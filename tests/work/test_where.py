@@ -171,7 +171,9 @@ async def test_refused_queues_of_an_account_are_checked_in_turn():
 
 
 @pytest.mark.slow
-async def test_node_that_does_not_match_reports_mistakes_and_skipped_cleanup(cluster, caplog):
+async def test_node_that_does_not_match_reports_mistakes_and_leaves_cleanup_to_a_matching_one(
+    cluster, caplog
+):
     await cluster.join()
     jobs, functions = await cluster.client.jobs("q"), cluster.client.functions
     await jobs.use("item", secrets={"KEY": "mistyped"})
@@ -181,4 +183,6 @@ async def test_node_that_does_not_match_reports_mistakes_and_skipped_cleanup(clu
     await until(lambda: functions.state(name), lambda state: state.until and not state.stays)
     await cluster.server.__aexit__(None, None, None)
     await functions.cancel(name)
-    assert "without cleanup" in (await functions.wait(name)).stderr
+    await until(lambda: functions.state(name), lambda state: "gpu=yes" in str(state.stays))
+    await cluster.place.start(cluster.server.node, key=cluster.keys["server"], meta=["gpu=yes"])
+    assert (await functions.wait(name)).stdout == "cleaned\n"

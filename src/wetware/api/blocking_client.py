@@ -11,6 +11,7 @@ from wetware.api.blocking_form import Blocking, blocking, blocking_iterator, rea
 from wetware.api.shared_client import SharedClient
 from wetware.base.keyword_arguments import check_names
 from wetware.blocking import run_in_background
+from wetware.client.worker import stop_event
 from wetware.cluster_client import ClusterClient, connect
 from wetware.kv.client import Store
 from wetware.pool.pool import Pool
@@ -19,6 +20,7 @@ from wetware.work.jobs import Jobs
 
 if TYPE_CHECKING:
     import datetime as dt
+    import threading
     from collections.abc import Awaitable, Callable, Iterable
     from pathlib import Path
 
@@ -179,6 +181,11 @@ class BlockingClient(Blocking[ClusterClient]):
         return BlockingJobs(self._part(lambda client: client.jobs(name)))
 
     queues = blocking(ClusterClient.queues)
+
+    def provide(self, name: str, target: object, *, stop: threading.Event | None = None) -> None:
+        """Run a worker until SIGTERM or Ctrl-C, or else until `stop` is set; see `ClusterClient.provide`."""
+        with stop_event(stop) as event:  # here, because only the main thread can handle signals
+            self._wait(lambda client: client.provide(name, target, stop=event))
 
     def close(self) -> None:
         """Disconnect, once the sandboxes that use this client are closed."""

@@ -38,6 +38,7 @@ from wetware.cli.options import DURATION_TYPE
 from wetware.cli.render import note, print_event_json
 from wetware.cli.results import SilentResult
 from wetware.cli.service_manager import notify_service_manager
+from wetware.cluster.environment import GRACE_SECONDS
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -187,9 +188,9 @@ class _WarningHandler(logging.Handler):
 @click.option(
     "--grace",
     type=DURATION_TYPE,
-    default=5.0,
-    show_default="5s",
-    help="How long running jobs get to finish when the node stops.",
+    default=GRACE_SECONDS,
+    show_default="35s",
+    help="How long running jobs, and calls to workers, get to finish when the node stops.",
 )
 @cluster_key_option
 @click.option("--multicast/--no-multicast", default=None, help="Discover nodes on the local network.")

@@ -57,8 +57,8 @@ class StoppedNodes(SilentResult):
 @click.option(
     "--timeout",
     type=DURATION_TYPE,
-    default=90.0,
-    show_default="90s",
+    default=120.0,
+    show_default="120s",
     help="How long to wait for the nodes to exit.",
 )
 @ns_option

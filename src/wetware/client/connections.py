@@ -47,5 +47,8 @@ class FailoverClient(Protocol):
     async def reached(self) -> RemoteNode:
         """Return the connected node. After a lost connection, wait until another node is found."""
 
+    def logins(self) -> dict[PeerId, tuple[Session, Connection]]:
+        """Return the session and the connection of each node that is connected directly."""
+
     async def at(self, peer: PeerId | str) -> RemoteNode:
         """Return a node of the cluster."""

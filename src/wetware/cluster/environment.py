@@ -15,6 +15,7 @@ __all__ = [
     "DEFAULT_NAMESPACE",
     "DEFAULT_TIMEOUT",
     "EMBEDDED_NAMESPACE",
+    "GRACE_SECONDS",
     "default_namespace",
     "default_peers",
     "default_timeout",
@@ -25,6 +26,8 @@ DEFAULT_NAMESPACE: Final = "ww"
 EMBEDDED_NAMESPACE: Final = "gateway"
 """That of a gateway's own node. In the default one, it would join the user's other nodes and their store."""
 DEFAULT_TIMEOUT: Final = 15.0
+GRACE_SECONDS: Final = 35.0
+"""How long a stopping node lets work finish: a job's default deadline, plus its start and its last write."""
 
 
 def default_namespace() -> str:

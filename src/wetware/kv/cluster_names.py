@@ -1,7 +1,7 @@
 """Cluster-wide names: the entries with the prefix `cluster/` in every node's capability store.
 
     key in the store     .ww/names/NAME
-    value                `live HOME NUMBER`, or `deleted`
+    value                `live HOME NUMBER`, followed by `leaving` while HOME stops; or `deleted`
     lease                that of HOME, the node that holds the capability
 
 Invariants:
@@ -26,14 +26,17 @@ import contextlib
 import itertools
 import logging
 import secrets
+import time
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import exponential_delay
-from wetware.errors import RemoteError, WetwareError
+from wetware.base.versions import Version
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.errors import NodeStoppingError, RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError, Lease, Space, Transaction
 from wetware.services.capstore.liveness import is_lost
-from wetware.services.capstore.shared_names import RemoteLocation
+from wetware.services.capstore.shared_names import LOOKUP_TO_CALL_SECONDS, WORKER_INFIX, RemoteLocation
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -71,6 +74,7 @@ class _NameRecord(NamedTuple):
 
     version: int
     location: RemoteLocation
+    is_leaving: bool = False
 
 
 class ClusterNames:
@@ -92,6 +96,9 @@ class ClusterNames:
         self._ahead: dict[str, int] = {}
         """The versions of names that were read before their events arrived."""
         self._applied_revision = 0  # the revision up to which all events were applied
+        self._calls = Membrane()  # it only tracks the calls that pass through this node
+        self._call_expected_until = 0.0
+        self._refuses_calls = False
         self._lease = 0
         self._lease_lock = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -102,7 +109,7 @@ class ClusterNames:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _write_in_background(self, name: str, write: Callable[[], Awaitable[None]]) -> None:
+    def _write_in_background(self, name: str, write: Callable[[], Awaitable[object]]) -> None:
         """Call `write` until it returns without an error."""
 
         async def repeat() -> None:
@@ -127,15 +134,43 @@ class ClusterNames:
         if self._tasks:
             await asyncio.wait(self._tasks)
 
+    # --- stopping
+    def is_leaving(self, name: str) -> bool:
+        """See `SharedNames.is_leaving`."""
+        return name in self._records and self._records[name].is_leaving
+
+    def announce_state(self) -> None:
+        """See `SharedNames.announce_state`."""
+        self._refuses_calls = False
+        for name, record in self._records.items():
+            if record.location.number in self._local:
+                expected = {RECORD_PREFIX + name: record.version}
+                self._write_in_background(name, partial(self._write, name, record.location.number, expected))
+
+    async def finish_calls(self) -> None:
+        """See `SharedNames.finish_calls`."""
+        while self._calls.under_way or time.monotonic() < self._call_expected_until:
+            if not self._calls.under_way:  # not earlier: a running job may have no other provider
+                self._refuses_calls = True
+            await asyncio.sleep(LOOKUP_TO_CALL_SECONDS / 10)
+        self._refuses_calls = True
+
     # --- capabilities held by this node
-    def _local_capability(self, number: int) -> Client:
+    def _local_capability(self, number: int, for_call: bool) -> Client:
         local = self._local.get(number)
-        if local is None:
+        if local is None or (for_call and is_lost(local.capability)):
             raise RemoteError("this node no longer holds that capability: look up the name again")
-        return local.capability
+        if not for_call:
+            return local.capability  # a proxy could not be handed off
+        if self._refuses_calls:
+            raise NodeStoppingError
+        self._call_expected_until = time.monotonic() + LOOKUP_TO_CALL_SECONDS
+        return self._calls.wrap(local.capability)
 
     async def set(self, name: str, capability: Client, quota: Quota, expected: int | None = None) -> int:
         """See `SharedNames.set`."""
+        if WORKER_INFIX in name:
+            await self._store.service.require_version(Version(0, 4), "a worker")
         table, record = self._node.table, self._records.get(name)
         if expected is not None and table.version(name) != expected:
             return 0
@@ -156,7 +191,8 @@ class ClusterNames:
         return table.version(name)
 
     def _encode_record(self, number: int) -> bytes:
-        return f"live {self._store.service.home or '-'} {number}".encode()
+        state = " leaving" if self._node.is_stopping else ""
+        return f"live {self._store.service.home or '-'} {number}{state}".encode()
 
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
         value = {RECORD_PREFIX + name: self._encode_record(number)}
@@ -255,9 +291,9 @@ class ClusterNames:
                             self._apply_record_to_table(name, value, version)
                             self._ahead[name] = version
 
-    async def fetch(self, location: RemoteLocation) -> Client:
+    async def fetch(self, location: RemoteLocation, *, for_call: bool) -> Client:
         """See `SharedNames.fetch`."""
-        return await self._store.fetch_named_capability(location.home, location.number)
+        return await self._store.fetch_named_capability(location.home, location.number, for_call=for_call)
 
     async def _watch_name_records(self) -> None:
         since: int | None = None
@@ -296,7 +332,12 @@ class ClusterNames:
                 self._write_in_background(name, partial(self._remove_record, name, version))
                 return
             self._expired.pop(name, None)
-            self._records[name] = _NameRecord(version, location)
+            self._records[name] = _NameRecord(version, location, is_leaving="leaving" in words[3:])
+            if (
+                old is not None and old.location == location
+            ):  # a new version would fail its owner's next write
+                self._node.notify_watchers(name)
+                return
             try:
                 if local is None:
                     table.set(name, location, self._node.quotas.node)
@@ -315,7 +356,9 @@ class ClusterNames:
             if local is not None and not is_lost(local.capability):
                 self._expired[name] = local
                 self._write_in_background(name, partial(self._reregister, name, local))
-            if table.version(name):
+            if WORKER_INFIX in name:  # each start of a worker has a new entry, so lost ones would pile up
+                table.delete(name)
+            elif table.version(name):
                 table.mark_lost(name, table.get(name)[0])
         else:
             return

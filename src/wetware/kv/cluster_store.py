@@ -111,7 +111,7 @@ class ClusterStore:
         self.service.resume_watch = self._resume_watch
         self.service.keep = self.blobs.reference
         self._node_blobs = blobs
-        self.named: Callable[[int], Client] = _fail_unknown_capability
+        self.named: Callable[[int, bool], Client] = _fail_unknown_capability
         self._etcd = EtcdAddress.parse(etcd) if etcd else None
         self.own = LocalReplica(None if etcd else data, self.blobs.hand_over)
         self._etcd_engine: EtcdEngine | None = None
@@ -569,12 +569,13 @@ class ClusterStore:
         self._leases.difference_update(numbers)
 
     # --- requests to and from other nodes
-    async def fetch_named_capability(self, home: str, number: int) -> Client:
+    async def fetch_named_capability(self, home: str, number: int, *, for_call: bool) -> Client:
         """Fetch the capability behind a cluster-wide name from the node that holds it.
 
         Args:
             home: that node's peer id and boot id.
             number: the capability's number on that node.
+            for_call: whether that node should let the capability's calls finish before it stops.
 
         Raises:
             BrokenError: the node is unreachable, or the provider is gone.
@@ -583,7 +584,7 @@ class ClusterStore:
         if self._neighbours is None:
             raise BrokenError("this node has left the cluster")
         member = await self._neighbours.member(home.partition("/")[0])
-        return (await member.named(number=number)).capability
+        return (await member.named(number=number, for_call=for_call)).capability
 
     def member(self) -> Member_Server:
         """Return the `Member` capability that this node serves to other nodes."""
@@ -598,5 +599,5 @@ class ClusterStore:
             await self._closing.wait()
 
 
-def _fail_unknown_capability(number: int) -> Client:
+def _fail_unknown_capability(number: int, _for_call: bool) -> Client:
     raise RemoteError(f"this node has no cluster-wide capability with the number {number}")

@@ -68,8 +68,8 @@ class MemberServer(Member_Server):
     async def alive(self, *, start: int, context: Any) -> None:
         await self._store.wait_until_node_leaves(start)
 
-    async def named(self, *, number: int, context: Any) -> Any:
-        return {"capability": self._store.named(number)}
+    async def named(self, *, number: int, for_call: bool, context: Any) -> Any:
+        return {"capability": self._store.named(number, for_call)}
 
     async def keep(
         self,

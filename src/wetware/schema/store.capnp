@@ -113,9 +113,10 @@ interface Member {
   alive @4 (start :UInt64) -> ();
   # Returns when the node stops, or immediately if `start` does not identify its current run.
 
-  named @5 (number :UInt64) -> (capability :Capability);
+  named @5 (number :UInt64, forCall :Bool) -> (capability :Capability);
   # Return a local capability that is registered under a cluster-wide name, given the number in the name's
-  # record. Fails if it is no longer registered, or with `disconnected` if its provider is gone.
+  # record. Fails if it is no longer registered, or with `disconnected` if its provider is gone. With
+  # `forCall`, the node proxies the capability, so that it can let the calls finish before it stops.
 
   keep @6 (cid :Data, owner :Text, session :Bool, until :Int64, shared :Bool, limited :Bool, now :Int64) -> ();
   # Fetch a blob, and retain it as long as the store references it. `owner`: the account that holds it.

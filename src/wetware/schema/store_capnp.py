@@ -476,10 +476,11 @@ class Member_AliveParams(_rt.StructReader, size=(1, 0), id=0x8a459b58d303f0a4):
         return _rt.new_message(Member_AliveParams_Builder, fields)
 class Member_AliveParams_Builder(Member_AliveParams, _rt.StructBuilder): __slots__ = ()
 
-class Member_NamedParams(_rt.StructReader, size=(1, 0), id=0xa61dbca3d20b8232):
+class Member_NamedParams(_rt.StructReader, size=(2, 0), id=0xa61dbca3d20b8232):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Member_NamedParams_Builder"
     number: _rt.UInt64 = _rt.at(0)
+    for_call: _rt.Bool = _rt.at(64)
     @staticmethod
     def new(**fields: _rt.Unpack[Member_NamedParams_Fields]) -> Member_NamedParams_Builder:
         return _rt.new_message(Member_NamedParams_Builder, fields)
@@ -675,7 +676,8 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     @_rt.method(5)
     def named(self, **params: _rt.Unpack[Member_NamedParams_Fields]) -> Member_NamedResults_Promise:
         """Return a local capability that is registered under a cluster-wide name, given the number in the name's
-        record. Fails if it is no longer registered, or with `disconnected` if its provider is gone.
+        record. Fails if it is no longer registered, or with `disconnected` if its provider is gone. With
+        `forCall`, the node proxies the capability, so that it can let the calls finish before it stops.
         """
         ...
     @_rt.method(6)
@@ -741,7 +743,7 @@ class Member_Server(_rt.Server, client=Member):
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
     @_rt.abstractmethod
     async def named(
-        self, *, number: int, context: _rt.CallContext,
+        self, *, number: int, for_call: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Member_NamedResults, Member_NamedResults_Fields]: ...
     @_rt.abstractmethod
     async def keep(
@@ -879,7 +881,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Member_JoinParams_Fields = _rt.TypedDict("Member_JoinParams_Fields", {"store": "str | None"}, total=False)
     Member_JoinResults_Fields = _rt.TypedDict("Member_JoinResults_Fields", {"member": "int"}, total=False)
     Member_AliveParams_Fields = _rt.TypedDict("Member_AliveParams_Fields", {"start": "int"}, total=False)
-    Member_NamedParams_Fields = _rt.TypedDict("Member_NamedParams_Fields", {"number": "int"}, total=False)
+    Member_NamedParams_Fields = _rt.TypedDict("Member_NamedParams_Fields", {
+        "number": "int", "for_call": "bool",
+    }, total=False)
     Member_NamedResults_Fields = _rt.TypedDict("Member_NamedResults_Fields", {
         "capability": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.core.load import NO_WORK_META_ENTRY
+from wetware.cluster.environment import GRACE_SECONDS
 from wetware.errors import WetwareError
 from wetware.host.extension import Extension
 
@@ -183,6 +184,7 @@ class WorkExtension(Extension):
     @contextlib.asynccontextmanager
     async def joined(self) -> AsyncIterator[None]:
         store = self._kv.store
+        self._guests.cap_store.set_stopping(is_stopping=False)
         self.secrets.use_ring(self._cluster.keys())
         sealing = asyncio.create_task(
             self.secrets.reencrypt_on_key_rotation(lambda: store.exists), name="secrets"
@@ -190,8 +192,9 @@ class WorkExtension(Extension):
         working = asyncio.create_task(self._run_worker(), name="work")
         try:
             yield
-            if self._accounts.leave is not None:
-                await self._accounts.leave()
+            async with self._guests.cap_store.draining(GRACE_SECONDS):
+                if self._accounts.leave is not None:
+                    await self._accounts.leave()
         finally:
             try:
                 working.cancel()
@@ -233,5 +236,6 @@ class WorkExtension(Extension):
         self.secrets.use_ring(keys)
 
     async def finish_work(self, grace: float) -> None:
-        if self._accounts.drain is not None:
-            await self._accounts.drain(grace)
+        async with self._guests.cap_store.draining(grace):
+            if self._accounts.drain is not None:
+                await self._accounts.drain(grace)

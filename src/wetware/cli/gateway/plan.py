@@ -137,8 +137,8 @@ class Plan:
         from wetware.admin.command_error import check_all_saved
         from wetware.cluster.core.policy import AccountLimits, Grant, Policy
         from wetware.cluster.core.settings import Settings as Timing
+        from wetware.cluster.environment import GRACE_SECONDS
         from wetware.cluster.keys.key_paths import account_key
-        from wetware.gateway.endpoint import SHUTDOWN_SECONDS
         from wetware.gateway.sessions import EmbeddedBackend
         from wetware.tokens.client import TokenAdmin
         from wetware.wasm.limits import Limits
@@ -192,7 +192,7 @@ class Plan:
                     tasks.callback(asyncio.create_task(metrics.observe(), name="event loop lag").cancel)
                     gather = metrics.gather
                 yield _Running(EmbeddedBackend(node), token, gather)
-                check_all_saved(await member.drain(SHUTDOWN_SECONDS))
+                check_all_saved(await member.drain(GRACE_SECONDS))
 
 
 async def _prepare_interpreter(node: Node) -> None:

@@ -222,11 +222,12 @@ async def _start_one(
     stack: contextlib.AsyncExitStack, plan: Plan, stop: asyncio.Future[signal.Signals]
 ) -> _Started:
     from wetware.cli.start import handle_signals
+    from wetware.cluster.environment import GRACE_SECONDS
     from wetware.gateway.endpoint import SHUTDOWN_SECONDS
     from wetware.gateway.server import HttpGateway
 
     server = stack.enter_context(contextlib.closing(HttpGateway(plan.settings)))
-    stack.enter_context(handle_signals(stop, 2 * SHUTDOWN_SECONDS))
+    stack.enter_context(handle_signals(stop, SHUTDOWN_SECONDS + GRACE_SECONDS))
     running = await stack.enter_async_context(plan.backend())
     await stack.enter_async_context(server.serving(running.backend))
     return server, running.token, partial(running.metrics, server)

@@ -11,6 +11,7 @@ Invariants:
 4. A caller that watches for changes costs nothing until there are some.
 5. Names that start with `cluster/` are cluster-wide. Writes to them go through `SharedNames`, which keeps the
    table in sync. An entry provided by another node is a `RemoteLocation`, and that node reports its loss.
+6. A name without a live entry is served by its workers (`client/worker.py`), which belong to one account.
 
 Tested in `tests/services/test_capstore.py`.
 """
@@ -19,6 +20,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
+import random
+import time
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
@@ -26,7 +30,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import FailedError
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError, LocalError, NodeStoppingError
 from wetware.schema.capstore_capnp import (
     VersionedStore,
     VersionedStore_Entry,
@@ -42,10 +46,10 @@ from wetware.services.capstore.core.table import (
     Table,
 )
 from wetware.services.capstore.liveness import is_lost, is_remote, probe
-from wetware.services.capstore.shared_names import RemoteLocation, is_shared
+from wetware.services.capstore.shared_names import WORKER_INFIX, RemoteLocation, is_shared, worker_prefix
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from wetware.capnp.client import Client
     from wetware.capnp.hooks import Answer
@@ -107,6 +111,7 @@ class NodeCapStore(Generic[K]):
     Attributes:
         table: the entries of the store.
         quotas: the usage of each account.
+        is_stopping: whether the node has begun to stop.
     """
 
     def __init__(self, shared: Callable[[], SharedNames] | None = None) -> None:
@@ -120,6 +125,9 @@ class NodeCapStore(Generic[K]):
         self._timer: asyncio.TimerHandle | None = None
         self._sweeps = 0
         self._sweep_cursor = ""
+        self._changed_at: dict[str, float] = {}  # when each name's providers last changed, oldest first
+        self._sharing_since = -math.inf
+        self.is_stopping = False
 
     def create_handle(self, account: K | None = None) -> CapStoreServer:
         """Return a handle with all rights for an account. None means the node itself."""
@@ -160,6 +168,7 @@ class NodeCapStore(Generic[K]):
         """Return the `SharedNames` that manages a cluster-wide name or prefix, or None for a local name."""
         if self._shared is None and is_shared(name) and self._make_shared is not None:
             self._shared = self._make_shared()
+            self._sharing_since = time.monotonic()
         return self._shared if is_shared(name) else None
 
     def set_shared_names_provider(self, shared: Callable[[], SharedNames]) -> None:
@@ -172,6 +181,46 @@ class NodeCapStore(Generic[K]):
         if shared is not None:
             await shared.close()
 
+    # --- providers ---
+    def workers_of(self, name: str) -> list[str]:
+        """Return the live entries of a name's workers."""
+        return [each.name for each in self.table.page(name + WORKER_INFIX)[0] if each.state == "live"]
+
+    def providers_of(self, name: str, *, leaving: bool = False) -> list[str]:
+        """Return the entries that serve a name; with `leaving`, also those on a node that is stopping."""
+        shared = self.shared_names_for(name)
+        self.check_liveness(name)
+        entries = [name] if self.table.version(name) else self.workers_of(name)
+        return [each for each in entries if leaving or shared is None or not shared.is_leaving(each)]
+
+    def seconds_without_provider(self, name: str) -> float | None:
+        """Return how long a name has had no provider, or None if it has one."""
+        if self.providers_of(name):
+            return None
+        # A cluster-wide name may have lost its provider just before this node began to follow these names.
+        return time.monotonic() - self._changed_at.get(
+            name, self._sharing_since if is_shared(name) else -math.inf
+        )
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Record that the node begins to leave its cluster, or has joined one again."""
+        if is_stopping != self.is_stopping:
+            self.is_stopping = is_stopping
+            if self._shared is not None:
+                self._shared.announce_state()
+
+    @contextlib.asynccontextmanager
+    async def draining(self, grace: float) -> AsyncIterator[None]:
+        """Send workers to other nodes. After the block, give calls through this node the rest of `grace`."""
+        deadline = asyncio.get_running_loop().time() + grace
+        shared = None if self.is_stopping else self._shared  # the calls get only one grace period
+        self.set_stopping(is_stopping=True)
+        yield
+        if shared is not None:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(deadline):
+                    await shared.finish_calls()
+
     # --- changes ---
     def on_local_change(self, name: str) -> None:
         """Handle a local change: propagate it to the cluster if the name is shared, and wake the watchers."""
@@ -181,6 +230,11 @@ class NodeCapStore(Generic[K]):
 
     def notify_watchers(self, name: str) -> None:
         """Wake the watchers of a changed entry, and restart the liveness checks of its provider."""
+        served = name.partition(WORKER_INFIX)[0]
+        self._changed_at.pop(served, None)
+        self._changed_at[served] = time.monotonic()
+        if len(self._changed_at) > _NODE_LIMITS[ENTRY_QUOTA]:
+            del self._changed_at[next(iter(self._changed_at))]
         if (question := self._probes.pop(name, None)) is not None:
             question.cancel()
         for waiting, prefix in self._watching.items():
@@ -303,18 +357,29 @@ class CapStoreServer(VersionedStore_Server):
 
     # --- reading ---
     async def get(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
+        held, version = await self.look_up(id)
+        return {"cap": held, "version": version}
+
+    def seconds_without_provider(self, name: str) -> float | None:
+        """See `NodeCapStore.seconds_without_provider`. A handle that may not read gets None."""
+        may_read = self._read and not self._holder.revoked
+        return self._store.seconds_without_provider(self._prefix + name) if may_read else None
+
+    async def look_up(self, name: str, *, for_call: bool = False) -> tuple[Client, int]:
+        """Return a name's capability, and its version, which is 0 for a worker's. See `SharedNames.fetch`."""
         self._check_read_access()
-        store, name = self._store, self._prefix + id
+        store, name = self._store, self._prefix + name
         shared = store.shared_names_for(name)
         if shared is not None:
             with contextlib.suppress(BrokenError):  # without a quorum, fall back to the local state
                 await shared.refresh(name)
-        store.check_liveness(name)
-        held, version = store.table.get(name)
+        entries = store.providers_of(name) or store.providers_of(name, leaving=True) or [name]
+        entry = random.choice(entries)  # noqa: S311 - it only spreads the calls
+        held, version = store.table.get(entry)
         if isinstance(held, RemoteLocation):
             assert shared is not None, "only names of the cluster lead to other nodes"
-            held = await shared.fetch(held)
-        return {"cap": held, "version": version}
+            held = await shared.fetch(held, for_call=for_call or entry != name)
+        return held, version if entry == name else 0
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
@@ -367,14 +432,28 @@ class CapStoreServer(VersionedStore_Server):
             raise LocalError("the name of a capability cannot be empty")
         name = self._prefix + name
         if (shared := self._store.shared_names_for(name)) is not None:
+            if WORKER_INFIX in name:
+                await self._check_worker(name, shared)
             return await shared.set(name, capability, self._holder.quota, expected)
         version = self._store.table.set(name, capability, self._holder.quota)
         self._store.on_local_change(name)
         return version
 
+    async def _check_worker(self, entry: str, shared: SharedNames) -> None:
+        """Raise an error unless this account's worker may have an entry on this node."""
+        name = entry.partition(WORKER_INFIX)[0]
+        await shared.refresh(name)
+        if self._store.is_stopping:
+            raise NodeStoppingError
+        own = worker_prefix(name, self._holder.account)
+        if not all(each.startswith(own) for each in (entry, *self._store.workers_of(name))):
+            raise LocalError(f"the workers of {name!r} must have one account: use theirs, or another name")
+
     async def compare_and_set(self, *, id: str, cap: Client, version: int, context: Any) -> Any:  # noqa: A002
         store, name = self._store, self._prefix + id
         self._check_write(name)
+        if store.is_stopping and WORKER_INFIX in name:  # this is how a worker learns that it must move
+            raise NodeStoppingError
         if (shared := store.shared_names_for(name)) is not None:
             await shared.refresh(name)
         store.check_liveness(name)

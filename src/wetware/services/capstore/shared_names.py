@@ -10,9 +10,16 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
 
 __all__ = ["SHARED_PREFIX", "RemoteLocation", "SharedNames", "is_shared"]
+__all__ += ["LOOKUP_TO_CALL_SECONDS", "WORKER_INFIX", "WORKER_STOPPING", "worker_prefix"]
 
 SHARED_PREFIX: Final = "cluster/"
 """The prefix of cluster-wide names."""
+WORKER_INFIX: Final = "#worker-"
+"""Follows a name in its workers' entries. With a slash, the holder of a namespace could serve its parent."""
+WORKER_STOPPING: Final = "worker-stopping"
+"""The error code of a call that a worker has refused without running it."""
+LOOKUP_TO_CALL_SECONDS: Final = 0.5
+"""How long a stopping worker or node expects calls from those who have just looked it up."""
 
 
 _SHARED_NAME_PATTERN: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED_PREFIX}")
@@ -24,6 +31,11 @@ def is_shared(name: str) -> bool:
     A leading tenant prefix is ignored.
     """
     return _SHARED_NAME_PATTERN.match(name) is not None
+
+
+def worker_prefix(name: str, account: object) -> str:
+    """Return the start of the entries with which an account's workers serve a name."""
+    return f"{name}{WORKER_INFIX}{str(account)[-12:]}-"
 
 
 class RemoteLocation(NamedTuple):
@@ -58,8 +70,20 @@ class SharedNames(Protocol):
     async def refresh(self, prefix: str) -> None:
         """Bring the entries whose names start with `prefix` up to date."""
 
-    async def fetch(self, location: RemoteLocation) -> Client:
-        """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
+    async def fetch(self, location: RemoteLocation, *, for_call: bool) -> Client:
+        """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone.
+
+        With `for_call`, that node lets the capability's calls finish before it stops.
+        """
+
+    def is_leaving(self, name: str) -> bool:
+        """Return whether the node that holds an entry is stopping."""
+
+    def announce_state(self) -> None:
+        """Mark this node's entries as leaving if it is stopping, or else unmark them. They keep working."""
+
+    async def finish_calls(self) -> None:
+        """Wait for the calls that other nodes make through this one, and then refuse further lookups."""
 
     def announce_change(self, name: str) -> None:
         """Notify the other nodes that one of this node's own entries was lost or deleted."""

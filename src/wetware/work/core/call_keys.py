@@ -39,7 +39,7 @@ CARRIED_KEYS_PREFIX: Final = "keys-"
 """Stored among the early answers, so that older nodes also delete it with the next saved state."""
 MAX_CARRIED_CALLS: Final = 10_000
 MAX_COUNTED_CALLS: Final = 100_000
-"""Further distinct calls share one count, which bounds the node's memory. Their keys depend on their order."""
+"""Further distinct calls share one count, which bounds the memory. Their keys depend on their order."""
 MARGIN_SECONDS: Final = 60.0
 """Covers the differences between clocks, and a lost node that keeps running for a while."""
 _COUNT: Final = struct.Struct(">8sI")

@@ -12,11 +12,14 @@ import errno
 from dataclasses import dataclass
 from enum import Enum, auto
 from hashlib import blake2b
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.versions import TooNewError
 from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
 from wetware.work.core.records import Record, RecordKey
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 __all__ = [
     "NO_FREE_SLOT",
@@ -25,6 +28,7 @@ __all__ = [
     "RefusedError",
     "RunsElsewhereError",
     "StartError",
+    "WaitingError",
     "WaitingReason",
     "classify_start_error",
     "waiting_reason_key",
@@ -42,6 +46,18 @@ class RefusedError(RemoteError):
 
 class RunsElsewhereError(RefusedError):
     """The work is for other nodes, of which the cluster has at least one. That is not a reason to wait."""
+
+
+class WaitingError(RefusedError):
+    """The work waits for something that should return, such as a worker. Listings show the message.
+
+    Attributes:
+        persists: returns whether the wait continues. It is called every second, so it must do no I/O.
+    """
+
+    def __init__(self, message: str, persists: Callable[[], bool]) -> None:
+        super().__init__(message)
+        self.persists = persists
 
 
 class StartError(Enum):

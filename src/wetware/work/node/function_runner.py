@@ -17,6 +17,7 @@ import asyncio
 import logging
 import time
 from collections import Counter, defaultdict
+from contextlib import nullcontext
 from dataclasses import replace
 from itertools import starmap
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -48,12 +49,13 @@ from wetware.work.core.functions import (
     FunctionOutcome,
     State,
 )
-from wetware.work.core.records import RecordKey
+from wetware.work.core.records import RecordKey, ignoring_damage
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.stalls import SteadyReasons
-from wetware.work.core.waiting import NO_FREE_SLOT, RunsElsewhereError, WaitingReason
+from wetware.work.core.waiting import NO_FREE_SLOT, WaitingError, WaitingReason
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
 from wetware.work.node.function_step import FunctionExecutionStep
+from wetware.work.node.named_objects import check_workers
 from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
@@ -178,6 +180,8 @@ class FunctionRunner(TaskRunner[Function]):
                 del self._messages[function]
         else:
             self._messages[function].add(f"{place.kind}{rest}")
+            if place.kind == CANCEL_PREFIX:
+                self.end_postponement(function)  # ending it may not need what it has waited for
             if function in self._function_records:
                 self._wake_if_answered_or_cancelled(function)
 
@@ -277,8 +281,6 @@ class FunctionRunner(TaskRunner[Function]):
     def _wake_if_answered_or_cancelled(self, place: RecordKey) -> None:
         """Schedule a suspended function now if it was answered or cancelled, or else for its timeout."""
         task, version = self._function_records[place]
-        if self.is_cancelled(place, task):
-            self.end_postponement(place)  # ending it needs nothing that this node refuses
         answered = self.has_answer(place, task)
         if task.due and not task.holder and (answered or self.is_cancelled(place, task)):
             self.schedule.put(place, replace(task, due=0.0), version)
@@ -287,17 +289,26 @@ class FunctionRunner(TaskRunner[Function]):
 
     # --- running
     async def check_task(self, place: RecordKey, task: Function) -> None:
-        try:
-            self.worker.check_placement(task.where)
-        except WetwareError as error:
-            # Ending it runs its cleanup. Only if no node may run that does this one end it without.
-            if isinstance(error, RunsElsewhereError) or not self.must_end(place, task):
-                raise
+        must_end = self.must_end(place, task)
+        if not task.turn and must_end:  # it has no cleanup, so any node can end it
+            return
+        self.worker.check_placement(task.where)
         admission = self.worker.admission
-        if admission is not None and not self.must_end(place, task):
-            given = await self.worker.read_record(place.sibling(DEFINITION_PREFIX))
-            if given is not None:
-                admission.check_grants(place.account, FunctionDefinition.read(given.value).spec)
+        if (
+            admission is None
+            or (given := await self.worker.read_record(place.sibling(DEFINITION_PREFIX))) is None
+        ):
+            return
+        with ignoring_damage() if must_end else nullcontext():  # or it would wait forever
+            spec = FunctionDefinition.read(given.value).spec
+            admission.check_grants(place.account, spec)
+        if not must_end:
+            try:
+                check_workers(admission.recent_session(place.account).session, spec)
+            except WaitingError as error:
+                is_absent = error.persists
+                error.persists = lambda: is_absent() and not self.must_end(place, task)
+                raise
 
     async def prepare_claim(self, place: RecordKey, task: Function) -> Claim:
         key = place.sibling(ATTEMPTS_PREFIX)

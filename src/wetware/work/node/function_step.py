@@ -34,7 +34,7 @@ from wetware.work.core.functions import (
     Function,
     PendingWaitsReport,
 )
-from wetware.work.core.waiting import RunsElsewhereError, StartError, classify_start_error
+from wetware.work.core.waiting import StartError, classify_start_error
 from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
@@ -157,7 +157,7 @@ class FunctionExecutionStep(StepRecords):
 
         Resuming could run the function's code even though this node has not claimed the function.
         """
-        if self._must_end():  # which needs no process
+        if self._must_end() and not self._task.turn:  # which needs no process
             return
         node, spec = await self._resolve_session_and_spec()
         if self._state.cid:
@@ -397,13 +397,14 @@ class FunctionExecutionStep(StepRecords):
 
     async def handle_start_error(self, error: Exception) -> None:
         """Give up the claim on the function so that another node can run it, and record the start error."""
-        if self._must_end() and not isinstance(error, RunsElsewhereError):
+        is_invalid = classify_start_error(error) is StartError.INVALID
+        if self._must_end() and (is_invalid or not self._task.turn):  # otherwise its cleanup can run later
             if self._task.turn:
                 self._note(f"the function was stopped without cleanup, since it could not resume: {error}")
             await self.end(Killed())
             return
         # A saved function holds days of progress: no error of a single node may discard that.
-        if classify_start_error(error) is StartError.INVALID and not self._task.turn:
+        if is_invalid and not self._task.turn:
             await self.end(Trapped(str(error)))
             return
         self._runner.postpone(self._place, error, self._check_can_start)

@@ -67,6 +67,7 @@ from wetware.work.node.attempts import (
 from wetware.work.node.job_attempt import JobAttempt
 from wetware.work.node.job_slots import JobSlots
 from wetware.work.node.job_waits import JobWaits
+from wetware.work.node.named_objects import check_workers
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
@@ -170,6 +171,8 @@ class JobRunner(TaskRunner[Job]):
             self.worker.check_placement(use.where)
             if self.worker.admission is not None:
                 self.worker.admission.check_queue(queue, use.spec)
+                if use.spec.get("capabilities"):
+                    check_workers(self._session(queue.split("/")[1]).session, use.spec)
         self._slot_use.check_parents(queue)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
@@ -265,6 +268,7 @@ class JobRunner(TaskRunner[Job]):
         place, version = attempt.place, attempt.version
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
+        attempt.runs = runs
         attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
@@ -277,7 +281,7 @@ class JobRunner(TaskRunner[Job]):
                 node, use, item = await self._load_run_inputs(place, task, use)
                 # A label, because the process's name is its `sys.argv[0]` and selects its preloaded image.
                 with starting_child(f"job in {place.name}", attempt.number - 1):
-                    result = await attempt.supervise(_run(node, use, item, attempt, runs))
+                    result = await attempt.supervise(_run(node, use, item, attempt))
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
@@ -484,13 +488,11 @@ async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
-async def _run(
-    node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt, runs: AttemptHistory
-) -> Result:
+async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
     spec = await resolve_spec(
-        node, use.spec, JobSpec, CallKeys.of_job(place, runs).next_key, waits=attempt.waits
+        node, use.spec, JobSpec, CallKeys.of_job(place, attempt.runs).next_key, waits=attempt.waits
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}

@@ -8,22 +8,33 @@ the same idempotency key as before.
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import FailedError
-from wetware.errors import BrokenError, RemoteError
+from wetware.capnp.rpc.vat import local
+from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.services.capstore.liveness import is_lost
+from wetware.services.capstore.server import CapStoreServer
+from wetware.services.capstore.shared_names import WORKER_STOPPING
+from wetware.services.capstore.store import store_of
+from wetware.work.core.waiting import WaitingError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
+    from wetware.schema.core_capnp import Session
     from wetware.services.capstore.store import Store
 
-__all__ = ["DEFAULT_CALL_TIMEOUT_SECONDS", "NamedObject"]
+__all__ = ["DEFAULT_CALL_TIMEOUT_SECONDS", "NamedObject", "check_workers"]
 
 DEFAULT_CALL_TIMEOUT_SECONDS: Final = 15.0
 """How long a call waits for a provider by default. A provider whose node was lost may come back."""
+MAX_ABSENCE_SECONDS: Final = 600.0
+"""How long after a worker has gone jobs and functions still wait for it."""
 POLL_INTERVAL_SECONDS: Final = 0.5
 MAX_CALL_ATTEMPTS: Final = 3
 """A call may itself be what ends its providers."""
@@ -36,8 +47,9 @@ class NamedObject(HostObject_Server):
         store: the capability store.
         name: the object's name.
         number: returns the idempotency key of a call from its method and the hash of its arguments.
-        timeout: how long a call waits for a provider, in seconds.
-        repeats: whether a call is sent again, with the same key, if its provider is lost.
+        timeout: how long a call waits for a provider, in seconds; None for the default.
+        repeats: whether a call is sent again, with the same key, if its provider is lost. By default, such a
+            call also waits for a worker that has gone.
     """
 
     __slots__ = ("_make_idempotency_key", "_name", "_repeats", "_store", "_timeout")
@@ -47,7 +59,7 @@ class NamedObject(HostObject_Server):
         store: Store,
         name: str,
         number: Callable[[str, bytes], str],
-        timeout: float,
+        timeout: float | None,
         *,
         repeats: bool = False,
     ) -> None:
@@ -56,29 +68,62 @@ class NamedObject(HostObject_Server):
         self._name = name
         self._make_idempotency_key = number
 
-    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
-        number = self._make_idempotency_key(method, blake2b(arguments, digest_size=16).digest())
-        found, attempts = await self._look_up(), MAX_CALL_ATTEMPTS if self._repeats else 1
+    async def call(self, *, context: Any, **params: Any) -> Any:
+        params["arguments"] = bytes(params["arguments"])
+        digest = blake2b(params["arguments"], digest_size=16).digest()
+        params["number"] = self._make_idempotency_key(params["method"], digest)
+        loop = asyncio.get_running_loop()
+        since = loop.time()
+        losses: list[WetwareError] = []
         while True:
+            found = None
             try:
-                answer = await found.call(method=method, arguments=bytes(arguments), number=number)
-            except BrokenError as lost:
-                if not (attempts := attempts - 1):
+                found = await self._look_up()
+                return await found.call(**params)
+            except (RemoteError, BrokenError) as error:
+                if found is None or error.error_code == WORKER_STOPPING:  # the call has not run
+                    if not self._may_wait(loop.time() - since):
+                        # After a loss, this error would hide that the call may have taken effect.
+                        missing = FailedError(f"{self._name!r} has no provider: {error}")
+                        raise (losses[-1] if losses else missing) from None
+                elif isinstance(error, BrokenError) and self._repeats and len(losses) + 1 < MAX_CALL_ATTEMPTS:
+                    losses.append(error)
+                    since = loop.time()
+                else:
                     raise
-                await asyncio.sleep(POLL_INTERVAL_SECONDS)  # the store may not know of the loss yet
-                try:
-                    found = await self._look_up()
-                except FailedError:  # this would hide that the call may have taken effect
-                    raise lost from None
-            else:
-                return {"result": bytes(answer.result), "raised": answer.raised, "message": answer.message}
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
+
+    def _may_wait(self, waited: float) -> bool:
+        if self._timeout is not None:
+            return waited <= self._timeout
+        return waited <= DEFAULT_CALL_TIMEOUT_SECONDS or (
+            self._repeats and _is_awaited(self._store, self._name)
+        )
 
     async def _look_up(self) -> HostObject:
-        end = asyncio.get_running_loop().time() + self._timeout
-        while True:
-            try:
-                return await self._store.get(self._name, HostObject)
-            except (RemoteError, BrokenError) as error:
-                if asyncio.get_running_loop().time() > end:
-                    raise FailedError(f"{self._name!r} has no provider: {error}") from None
-            await asyncio.sleep(POLL_INTERVAL_SECONDS)
+        handle = local(self._store.capability)
+        if not isinstance(handle, CapStoreServer):  # a leash must see the lookup
+            return await self._store.get(self._name, HostObject)
+        found, _ = await handle.look_up(self._name, for_call=True)
+        if is_lost(found):  # the failure of a call would not show that it has not run
+            raise BrokenError("its provider is gone")
+        return HostObject(hook_of(found))
+
+
+def _is_awaited(store: Store, name: str) -> bool:
+    """Return whether a name's worker has gone recently. A leash on the store hides that."""
+    handle = local(store.capability)
+    absence = handle.seconds_without_provider(name) if isinstance(handle, CapStoreServer) else None
+    return absence is not None and absence < MAX_ABSENCE_SECONDS
+
+
+def check_workers(session: Session, spec: Mapping[str, Any]) -> None:
+    """Raise `WaitingError` if work with these admitted arguments should wait for a worker."""
+    if "patience" in spec or not session.cap_store:  # with a `call_timeout`, it handles the absence itself
+        return
+    store = store_of(session)
+    for name in (spec.get("capabilities") or {}).values():
+        if _is_awaited(store, name):
+            raise WaitingError(
+                f"it waits for a worker of {name!r}: start one", partial(_is_awaited, store, name)
+            )

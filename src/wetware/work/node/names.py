@@ -23,7 +23,7 @@ from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.services.reuse_labels import label_with_grants
 from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
 from wetware.work.core.records import READ_ONLY_SUFFIX
-from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
+from wetware.work.node.named_objects import NamedObject
 from wetware.work.sessions import NodeSession
 from wetware.work.stored_spec import read_stored_spec
 
@@ -156,7 +156,7 @@ async def resolve_spec(
     if found.get("isolation", "shared") == "shared" and node.must_reuse_workers:
         found["isolation"] = "account"
     label_with_grants(found, [found.get(name) for name in _STORED_GRANTS])  # while they still have names
-    timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
+    timeout = found.pop("patience", None)
     held: dict[str, Any] = {
         variable: NamedObject(node.cap_store, name, partial(number, name), timeout, repeats=repeats)
         for variable, name in (found.pop("capabilities", None) or {}).items()

@@ -26,7 +26,13 @@ from wetware.errors import LocalError, WetwareError
 from wetware.kv.core.transaction import Space
 from wetware.work.core.records import Task
 from wetware.work.core.schedule import TaskScheduler
-from wetware.work.core.waiting import RunsElsewhereError, StartError, WaitingReason, classify_start_error
+from wetware.work.core.waiting import (
+    RunsElsewhereError,
+    StartError,
+    WaitingError,
+    WaitingReason,
+    classify_start_error,
+)
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
@@ -64,6 +70,7 @@ class _Postponement:
     reason: str = ""
     busy: bool = False
     refused_queue: bool = False
+    persists: Callable[[], bool] | None = None
     probe: Probe | None = None
     probing: asyncio.Task[None] | None = None
 
@@ -185,6 +192,7 @@ class TaskRunner(ABC, Generic[T]):
         now = time.time()
         hold = self._holds.setdefault(target, _Postponement(now))
         hold.probe = probe
+        hold.persists = error.persists if isinstance(error, WaitingError) else None
         if hold.until <= now:  # tasks that were claimed together fail together, which counts once
             hold.until = now + exponential_delay(
                 hold.count, FIRST_POSTPONEMENT_SECONDS, MAX_POSTPONEMENT_SECONDS
@@ -197,7 +205,9 @@ class TaskRunner(ABC, Generic[T]):
             hold.reason, hold.busy = "", False
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
         elif reason != hold.reason and not (busy and hold.busy):
-            _log.log(logging.INFO if busy else logging.WARNING, "%s waits: %s", target, reason)
+            _log.log(
+                logging.INFO if busy or hold.persists else logging.WARNING, "%s waits: %s", target, reason
+            )
             task = f"{target.kind}{target.key}"
             self.worker.set_waiting_reason(target, WaitingReason(task, self.worker.name, reason, hold.since))
             hold.reason, hold.busy = reason, busy
@@ -248,6 +258,8 @@ class TaskRunner(ABC, Generic[T]):
                 self.end_postponement(target)
             elif hold.refused_queue:
                 self.accept_or_postpone_queue(target)
+            elif not freed and hold.persists is not None and not hold.persists():
+                self.end_postponement(target)
             elif hold.until and (hold.until <= now or (freed and hold.busy)):
                 hold.until = 0.0
                 if hold.probe is None:

@@ -25,6 +25,7 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
+from wetware.cluster.environment import GRACE_SECONDS
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,
@@ -58,8 +59,6 @@ __all__ = ["Worker"]
 
 RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
-GRACE_SECONDS: Final = 5.0
-"""How long running jobs get when an embedded node leaves, like the default of `ww start --grace`."""
 LAST_WRITES_SECONDS: Final = 3.0
 """How long a stopping node waits for the tasks that it has ended to store their output."""
 MAX_RETRY_SECONDS_WHILE_STORE_FULL: Final = 30.0

@@ -1,0 +1,174 @@
+"""Runs a worker: a client that serves one object under a cluster-wide name, possibly beside other workers.
+
+Invariants:
+
+1. Each worker has its own entry in the capability store, and a lookup of the name chooses among these.
+2. If its node is lost or begins to stop, the worker moves its entry to another node. The old connection stays
+   open for the calls in progress.
+3. A worker that stops finishes its calls. It refuses new ones with a code that says that they have not run.
+
+Tests: `tests/work/test_workers.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import secrets
+import signal
+import threading
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.versions import OutdatedNodesError, Version
+from wetware.capnp.client import Client
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.runtime import Server
+from wetware.cluster.core.heartbeat import Reach
+from wetware.cluster.core.versions import version_of
+from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
+from wetware.services.capstore.shared_names import (
+    LOOKUP_TO_CALL_SECONDS,
+    WORKER_STOPPING,
+    is_shared,
+    worker_prefix,
+)
+from wetware.spawn.host_objects import exported
+from wetware.spawn.wire import offered_capability
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from types import FrameType
+
+    from wetware.capnp.rpc.membrane import Crossing
+    from wetware.client.connections import FailoverClient
+    from wetware.client.remote import RemoteNode
+
+__all__ = ["NamedWorker", "stop_event"]
+
+CHECK_INTERVAL_SECONDS: Final = 1.0
+POLL_INTERVAL_SECONDS: Final = 0.1
+WITHDRAW_TIMEOUT_SECONDS: Final = 3.0
+_DEFAULT_HANDLERS: Final[dict[int, signal.Handlers | Callable[[int, FrameType | None], object]]] = {
+    signal.SIGTERM: signal.SIG_DFL,
+    signal.SIGINT: signal.default_int_handler,
+}
+
+_log: Final = logging.getLogger("wetware.worker")
+_stopped_by_signals: Final[set[threading.Event]] = set()
+
+
+@contextlib.contextmanager
+def stop_event(given: asyncio.Event | threading.Event | None) -> Iterator[asyncio.Event | threading.Event]:
+    """Yield `given`, or else an event that SIGTERM and SIGINT set, unless the program handles them."""
+    if given is not None or threading.current_thread() is not threading.main_thread():
+        yield given or threading.Event()
+        return
+    stop = threading.Event()
+    _stopped_by_signals.add(stop)
+    for number, default in _DEFAULT_HANDLERS.items():
+        if signal.getsignal(number) is default:
+            signal.signal(number, _stop_workers)
+    try:
+        yield stop
+    finally:
+        _stopped_by_signals.remove(stop)
+        if not _stopped_by_signals:
+            _stop_workers()
+
+
+def _stop_workers(*_signal: object) -> None:
+    """Stop the workers, and restore the default handlers, so that a second signal ends the program."""
+    for number, default in _DEFAULT_HANDLERS.items():
+        if signal.getsignal(number) is _stop_workers:
+            signal.signal(number, default)
+    for stop in _stopped_by_signals:
+        stop.set()
+
+
+class NamedWorker:
+    """One worker of an account; see `ClusterClient.provide`."""
+
+    def __init__(self, client: FailoverClient, account: str, name: str, target: object) -> None:
+        if not is_shared(name):
+            raise LocalError(f"a worker needs a cluster-wide name, not {name!r}: use 'cluster/{name}'")
+        if not isinstance(target, Client | Server):  # a method that blocked the loop would cut the connection
+            target = exported(offered_capability(target), call_in="thread")
+        self._client = client
+        self._name = name
+        self._entry = worker_prefix(name, account) + secrets.token_hex(4)
+        self._calls = Membrane(self._refuse_while_stopping)
+        self._capability = self._calls.wrap(target)
+        self._home: RemoteNode | None = None  # the last node that has accepted the entry
+        self._is_stopping = False
+
+    def _refuse_while_stopping(self, _call: Crossing) -> None:
+        if self._is_stopping:
+            raise BrokenError("the worker is stopping: look up its name again").with_code(WORKER_STOPPING)
+
+    async def run(self, stop: asyncio.Event | threading.Event, is_closed: Callable[[], bool]) -> None:
+        """Serve until `stop` is set. `is_closed` says whether the client will never connect again."""
+        registering = asyncio.create_task(self._stay_registered(), name=f"worker of {self._name}")
+        try:
+            while not stop.is_set():
+                await asyncio.wait([registering], timeout=POLL_INTERVAL_SECONDS)
+                if registering.done():
+                    registering.result()
+                if is_closed():
+                    raise ClosedError(f"cannot provide {self._name!r}: use an open client that reconnects")
+        finally:
+            self._is_stopping = True
+            registering.cancel()
+            await asyncio.gather(registering, return_exceptions=True)
+            if self._home is not None:
+                with contextlib.suppress(WetwareError, TimeoutError):  # it also ends with the connection
+                    await asyncio.wait_for(self._home.cap_store.delete(self._entry), WITHDRAW_TIMEOUT_SECONDS)
+                await asyncio.sleep(LOOKUP_TO_CALL_SECONDS)  # a late call must get a refusal, and not silence
+            while self._calls.under_way:  # noqa: ASYNC110 - a membrane has no event for this
+                await asyncio.sleep(POLL_INTERVAL_SECONDS)
+
+    async def _stay_registered(self) -> None:
+        logged = ""
+        while True:
+            try:
+                await self._register()
+                logged = ""
+            except WetwareError as error:
+                if self._home is None and not isinstance(error, BrokenError):
+                    raise
+                if str(error) != logged:
+                    _log.warning("cannot register the worker of %r; will retry: %s", self._name, error)
+                logged = str(error)
+            await asyncio.sleep(CHECK_INTERVAL_SECONDS)
+
+    async def _register(self) -> None:
+        """Keep the entry on its node, or else set it on the first node that accepts it."""
+        if self._home is not None:
+            with contextlib.suppress(WetwareError):
+                await self._home.cap_store.compare_and_set(self._entry, self._capability)
+                return
+        peers = await self._list_peers()
+        try:
+            await self._move_to(await self._client.reached())
+        except BrokenError:
+            for peer in peers:
+                with contextlib.suppress(WetwareError):
+                    node = await self._client.at(peer)
+                    if peer in map(str, self._client.logins()):  # or calls would still pass the stopping node
+                        await self._move_to(node)
+                        return
+            raise
+
+    async def _list_peers(self) -> list[str]:
+        """Return the nodes' peer ids. An old node would accept the entry but never use it, so that raises."""
+        records = []
+        with contextlib.suppress(RemoteError, LocalError):  # `view` may not be granted
+            records = await self._client.nodes()
+        for each in records:
+            if version_of(list(each.heartbeat.meta), Reach.UNKNOWN.value) < Version(0, 4):
+                raise OutdatedNodesError(f"a worker needs wetware 0.4 on all nodes: upgrade {each.peer}")
+        return [each.peer for each in records]
+
+    async def _move_to(self, node: RemoteNode) -> None:
+        await node.cap_store.set(self._entry, self._capability)
+        self._home = node

@@ -1,0 +1,242 @@
+"""Workers: the keys of their calls, how they share a name and stop, and the work that waits for them."""
+
+import asyncio
+import contextlib
+import re
+import threading
+from pathlib import Path
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from tenant_cluster import TenantCluster
+from waiting import until
+
+import wetware
+from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
+from wetware.cli.stop import stop as stop_command
+from wetware.cluster import environment
+from wetware.errors import BrokenError, LocalError, RemoteError
+from wetware.sandbox import run
+from wetware.services.capstore.server import NodeCapStore
+from wetware.work.core import call_keys
+from wetware.work.core.records import AttemptHistory, RecordKey
+from wetware.work.monitor.problems import find_problems
+from wetware.work.node import named_objects
+from wetware.work.node.attempts import MAX_STORED_ATTEMPTS, start_attempt
+
+pytestmark = PYTHON_GUESTS
+
+NAME = "cluster/pay"
+GRANT = {"capabilities": {"pay": NAME}}
+JOB = RecordKey("work/ada/q/", "job/", "a")
+PATIENCE = 200
+
+
+@pytest.fixture
+async def cluster(tmp_path, request):
+    accounts = {"ada": 'grant = "all"', "bob": 'grant = "all"', "eve": 'grant = ["tenant"]'}
+    cluster = TenantCluster(tmp_path, getattr(request, "param", 1), accounts)
+    async with cluster.stack:
+        await cluster.start()
+        connecting = wetware.connect(runtime=cluster.place.runtime, key=cluster.keys["ada"], timeout=PATIENCE)
+        cluster.client = await cluster.stack.enter_async_context(connecting)
+        yield cluster
+
+
+@contextlib.asynccontextmanager
+async def worker(client, target):
+    names = (await client.reached()).cap_store
+    before = len(await names.list(NAME))
+    task = asyncio.create_task(client.provide(NAME, target, stop=asyncio.Event()))
+    try:
+        await until(lambda: names.list(NAME), lambda entries: len(entries) > before or task.done())
+        yield task
+    finally:
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+
+
+async def call(client):
+    return await (await (await client.reached()).cap_store.get(NAME))()
+
+
+def test_keys_of_a_job_outlast_the_length_of_its_history():
+    runs, keys = AttemptHistory(), set()
+    for number in range(1, 3 * MAX_STORED_ATTEMPTS):
+        runs = start_attempt(runs, number, "node", float(number)).with_first_attempt_of(runs)
+        keys.add(call_keys.CallKeys.of_job(JOB, runs).next_key(NAME, "", b""))
+    assert (len(keys), len(runs.attempts)) == (1, MAX_STORED_ATTEMPTS + 1)
+
+
+def test_keys_stay_distinct_beyond_the_counted_calls(monkeypatch):
+    monkeypatch.setattr(call_keys, "MAX_COUNTED_CALLS", 2)
+    keys = call_keys.CallKeys.of_job(JOB, AttemptHistory())
+    assert len({keys.next_key(NAME, "", bytes([number % 10])) for number in range(30)}) == 30
+    assert len(keys._counts) == 3
+
+
+def test_default_grace_covers_a_job_and_fits_the_timeouts_of_stops(real_timers):
+    assert environment.GRACE_SECONDS > run.DEFAULT_DEADLINE_SECONDS
+    files = "".join(each.read_text() for each in (Path(__file__).parents[2] / "deploy").iterdir())
+    allowed = [int(each) for each in re.findall(r"(?:TimeoutStopSec=|GracePeriodSeconds: )(\d+)", files)]
+    allowed += [each.default for each in stop_command.params if each.name == "timeout"]
+    assert len(allowed) == 5
+    assert min(allowed) > environment.GRACE_SECONDS + DRAIN_TIMEOUT_SECONDS
+
+
+async def test_only_a_handle_that_may_read_a_name_sees_its_absence():
+    with contextlib.closing(NodeCapStore()) as store:
+        handle = store.create_handle()
+        await store.local_client().set(id="pay", cap=wetware.exported(lambda: 1))
+        assert handle.seconds_without_provider("pay") is None
+        await store.local_client().delete(id="pay")
+        assert handle.seconds_without_provider("pay") < float("inf")
+        assert handle.narrowed("other/").seconds_without_provider("pay") == float("inf")
+        assert handle.narrowed(read=False).seconds_without_provider("pay") is None
+
+
+@pytest.mark.slow
+async def test_keys_are_equal_in_attempts_and_retries_and_differ_otherwise(cluster):
+    keys = []
+    jobs = await cluster.client.jobs("q")
+
+    async def keys_of(job):
+        assert [each.number for each in (await jobs.result(job, wait=PATIENCE)).attempts] == [1, 2]
+        assert keys[-4:-2] == keys[-2:]
+        return keys[-2:]
+
+    async with worker(cluster.client, lambda: keys.append(wetware.idempotency_key())):
+        await jobs.use("await pay(); await pay(); 1 / 0", max_attempts=2, backoff=0.01, **GRANT)
+        await jobs.add(["a"])
+        first = await keys_of("a")
+        await jobs.pause()
+        assert [await jobs.retry("a"), await jobs.cancel("a"), await jobs.retry("a")] == [1, 1, 1]
+        await jobs.resume()
+        assert await keys_of("a") == first
+        await jobs.remove("a")
+        for job in "ab":
+            await jobs.add([job])
+            await keys_of(job)
+        assert (len(keys), len(set(keys))) == (16, 6)
+        await call(cluster.client)
+        assert keys[-1] == ""
+
+
+@pytest.mark.slow
+async def test_workers_of_one_account_share_a_name_until_it_is_set(cluster):
+    ada, bob, eve = [(await cluster.login(name)).client for name in ("ada", "bob", "eve")]
+    async with worker(ada, lambda: "a"):
+        async with worker(ada, lambda: "b"), worker(eve, lambda: "eve"):
+            assert {await call(ada) for _ in range(40)} == {"a", "b"}
+            assert await call(eve) == "eve"
+        with pytest.raises(RemoteError, match="one account"):
+            await bob.provide(NAME, lambda: "bob")
+        with pytest.raises(LocalError, match=NAME):
+            await ada.provide("pay", lambda: "local")
+        assert {await call(ada) for _ in range(20)} == {"a"}
+        await (await ada.reached()).cap_store.set(NAME, lambda: "set")
+        assert {await call(ada) for _ in range(20)} == {"set"}
+
+
+@pytest.mark.slow
+async def test_stopping_worker_finishes_its_call_and_a_refused_one_goes_to_another(cluster, monkeypatch):
+    began, finish = threading.Event(), threading.Event()
+    names = (await cluster.client.reached()).cap_store
+    jobs = await cluster.client.jobs("q")
+    async with worker(cluster.client, lambda: began.set() or finish.wait(PATIENCE)) as task:
+        stale = [await names.get(NAME, named_objects.HostObject)]
+        await jobs.use("await pay()", **GRANT)
+        await jobs.add(["begun"])
+        await until(began.is_set)
+        task.cancel()
+        await until(lambda: names.list(NAME), lambda entries: not entries)
+        look_up = named_objects.NamedObject._look_up
+
+        async def look_up_too_early(self):
+            return stale.pop() if stale else await look_up(self)
+
+        monkeypatch.setattr(named_objects.NamedObject, "_look_up", look_up_too_early)
+        async with worker(cluster.client, lambda: "next"):
+            await jobs.add(["refused"])
+            assert (await jobs.result("refused", wait=PATIENCE)).value == "next"
+        assert not task.done()
+        finish.set()
+        assert (await jobs.result("begun", wait=PATIENCE)).value is True
+
+
+@pytest.mark.slow
+async def test_work_waits_for_a_worker_unless_it_must_end_or_the_absence_is_long(cluster, monkeypatch):
+    monkeypatch.setattr(named_objects, "DEFAULT_CALL_TIMEOUT_SECONDS", 0)
+    jobs, functions = await cluster.client.jobs("q"), cluster.client.functions
+    source = "async def f():\n  try: await expect('go'); return await pay()\n  finally: print('cleaned')"
+    async with worker(cluster.client, lambda: "old"):
+        await jobs.use("await pay()", **GRANT)
+        for name in "woken", "cancelled":
+            await functions.start(source, name=name, **GRANT)
+            await until(lambda name=name: functions.state(name), lambda state: state.asks and not state.stays)
+    await jobs.add(["a"])
+    for name in "woken", "cancelled":
+        await functions.answer(f"{name}/1", None)
+        await until(lambda name=name: functions.state(name), lambda state: NAME in str(state.stays))
+    assert not (await until(lambda: jobs.state("a"), lambda state: NAME in str(state.waiting))).begun
+    index = await cluster.clusters[0].node.features.work.index_follower.index()
+    await until(lambda: [NAME in each.detail for each in find_problems(index, None, 1e10)] == [True, True])
+
+    await functions.cancel("cancelled")
+    assert (await functions.wait("cancelled")).stdout == "cleaned\n"
+    await functions.start(source, name="late", execution_timeout=1, **GRANT)
+    assert "execution_timeout" in str((await functions.wait("late")).reason)
+
+    async with worker(cluster.client, lambda: "new"):
+        done = await jobs.result("a", wait=PATIENCE)
+        assert (done.value, len(done.attempts), (await functions.wait("woken")).value) == ("new", 1, "new")
+    await jobs.add(["b"])
+    await until(lambda: jobs.state("b"), lambda state: state.waiting)
+    monkeypatch.setattr(named_objects, "MAX_ABSENCE_SECONDS", 0)
+    assert "has no provider" in (await jobs.result("b", wait=PATIENCE)).stderr
+
+
+@pytest.mark.slow
+async def test_running_function_waits_for_the_next_worker(cluster, monkeypatch):
+    monkeypatch.setattr(named_objects, "DEFAULT_CALL_TIMEOUT_SECONDS", 0)
+    names, functions = (await cluster.client.reached()).cap_store, cluster.client.functions
+    await names.set(NAME, lambda: names.delete(NAME))
+    name = await functions.start("async def f():\n  await pay()\n  return await pay()", **GRANT)
+    await until(lambda: names.list(NAME), lambda entries: not entries)
+    await until(lambda: functions.state(name), lambda state: "return" in str(state.lines))
+    async with worker(cluster.client, lambda: "next"):
+        assert (await functions.wait(name)).value == "next"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cluster", [2], indirect=True)
+@pytest.mark.parametrize("moves", [True, False], ids=["provide", "set"])
+async def test_stopping_node_waits_for_a_call_that_passes_through_it(cluster, moves):
+    client, began, finish = cluster.client, asyncio.Event(), asyncio.Event()
+    other, home = sorted(cluster.clusters, key=lambda each: each.me == client.node)
+
+    async def pay(item):
+        if item == "long":
+            began.set()
+            await until(finish.is_set)
+
+    async with worker(client, pay) if moves else contextlib.nullcontext():
+        if not moves:
+            await (await client.reached()).cap_store.set(NAME, pay)
+        jobs = await client.jobs("q")
+        await jobs.use("await pay(item)", where=[f"peer={other.me}"], **GRANT)
+        await jobs.add(["long"])
+        await began.wait()
+        stopping = asyncio.create_task(home.node.features.work.finish_work(PATIENCE))
+        store = other.node.guests.cap_store
+        await until(lambda: store.shared_names_for(NAME)._local if moves else not store.providers_of(NAME))
+        await jobs.add(["next"])
+        await until(lambda: jobs.state("next"), lambda job: job.state == "done" if moves else job.waiting)
+        assert not stopping.done()
+        finish.set()
+        await stopping
+        assert (await jobs.result("long", wait=PATIENCE)).ok
+        if not moves:
+            with pytest.raises(BrokenError, match="stopping"):
+                await store.create_handle().look_up(NAME, for_call=True)
