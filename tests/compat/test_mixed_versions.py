@@ -283,3 +283,11 @@ async def test_node_of_0_3_refuses_typed_values(tmp_path):
                 await (await client.jobs("queue")).use("item", typed=True, where=["host=*"])
             with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
                 await client.functions.start("def f(): return 2", typed=True)
+
+
+async def test_worker_refuses_a_node_that_would_never_call_it(tmp_path):
+    ww(environment(ROOT, tmp_path), "whoami", "--id")
+    with NodeProcess(environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), *LOOPBACK) as old:
+        async with client_of(old, tmp_path) as client:
+            with pytest.raises(OutdatedNodesError, match=r"a worker needs wetware 0\.4"):
+                await client.provide("cluster/pay", lambda: None)

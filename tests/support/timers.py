@@ -9,7 +9,6 @@ import sys
 
 GENEROUS_SECONDS = {
     "agents.call_order.PATIENCE_SECONDS": 60.0,
-    "cluster.environment.GRACE_SECONDS": 5.0,  # shorter: many tests stop a node whose job never ends
     "cluster.net.listener.HELLO_TIMEOUT_SECONDS": 60.0,
     "host.guest_connection.PAUSE_GRACE_SECONDS": 600.0,
     "kv.bucket.objects.PROBE_WAIT_SECONDS": 120.0,

@@ -9,6 +9,7 @@ import asyncio
 import json
 import sys
 import time
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -52,7 +53,7 @@ from wetware.work.core.records import (
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.retries import request_line, requested_delay, retry_delay
 from wetware.work.core.schedule import QueueLimits
-from wetware.work.core.waiting import StartError, classify_start_error
+from wetware.work.core.waiting import StartError, WaitingError, classify_start_error
 from wetware.work.job_files import decode_job_files
 from wetware.work.job_types import JobSpec
 from wetware.work.node.attempts import (
@@ -172,7 +173,10 @@ class JobRunner(TaskRunner[Job]):
             if self.worker.admission is not None:
                 self.worker.admission.check_queue(queue, use.spec)
                 if use.spec.get("capabilities"):
-                    check_workers(self._session(queue.split("/")[1]).session, use.spec)
+                    target = RecordKey(queue, JOB_PREFIX)
+                    # A node's first check only starts to load the names, and would cause a false warning.
+                    with nullcontext() if self.schedule.has_task(target) else suppress(WaitingError):
+                        check_workers(self._session(target.account).session, use.spec)
         self._slot_use.check_parents(queue)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
