@@ -333,6 +333,7 @@ class Cluster:
             namespace=self.ns,
             start=self.server,
             serve=self._serve,
+            hosts=self._network.hosts(),
             peers=lambda: self.node.guests.remote_nodes.cluster_peers,
             members=lambda: self.membership.core.table,
             heartbeat=self._latest_heartbeat,

@@ -49,7 +49,7 @@ def stay_awake(monkeypatch):
 
 
 @pytest.fixture
-async def world(tmp_path, monkeypatch):
+async def world(tmp_path, monkeypatch, request):
     """Node 0 holds the store. The gateway and the client are connected to node 1."""
     monkeypatch.setattr("os.getloadavg", lambda: (0, 0, 0))
     monkeypatch.setattr("wetware.client.routing._OFFER_TIMEOUT_SECONDS", 200)
@@ -75,7 +75,7 @@ async def world(tmp_path, monkeypatch):
     async with contextlib.AsyncExitStack() as hosts, NodeFactory(tmp_path) as place:
         await add_node()
         await (admin := TokenAdmin(nodes[0].features.tokens.admin())).set_template("default", SHARED)
-        await add_node()
+        await add_node(**getattr(request, "param", {}))
         token = await admin.create_token("one")
         headers = {"x-api-key": token.secret}
         server = hosts.enter_context(contextlib.closing(HttpGateway(Settings(listen="127.0.0.1:0"))))
@@ -106,6 +106,19 @@ async def test_work_spreads_over_suitable_nodes_and_each_checks_the_token(world)
     assert all(each.features.tokens.service()._membranes for each in world.nodes[:3])
     await world.admin.revoke(world.token.id)
     assert [each.status_code for each in await runs] == [401] * 3
+
+
+@pytest.mark.parametrize("world", [{"http": ["localhost:81"], "tcp": ["localhost:82"]}], indirect=True)
+async def test_template_with_a_network_runs_only_on_nodes_with_the_hosts_of_the_home(world):
+    await world.add_node(http=["localhost:81", "localhost:83"], tcp=["localhost:82"])
+    await world.add_node(http=["localhost:83"], tcp=["localhost:82"])
+    await world.add_node(http=["localhost:81", "localhost:82"])
+    await until(lambda: len(world.client.members) == 5)
+    await world.admin.set_template("online", {**SHARED, "network": True})
+    await asyncio.gather(*(create(world.http, "online") for _ in range(4)))
+    assert world.awake() == [0, 2, 2, 0, 0]
+    await asyncio.gather(*(create(world.http) for _ in range(3)))
+    assert world.awake() == [1, 2, 2, 1, 1]
 
 
 async def test_template_with_a_volume_stays_unless_it_says_where(world):

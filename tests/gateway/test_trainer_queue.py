@@ -6,7 +6,7 @@ import pytest
 from gateways import running_gateway
 from waiting import until
 
-from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
+from wetware.errors import BrokenError, LimitError, NodeStoppingError, OutcomeUnknownError
 from wetware.gateway import run_queue
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import Result
@@ -111,6 +111,31 @@ async def test_run_of_a_lost_node_is_repeated_only_if_it_can_have_had_no_effect(
             await gateway.admin.set_template("default", {"accounts": "all", "network": network})
             failures = [OutcomeUnknownError("lost")]
             assert (await post(http)).status_code == status
+
+
+@pytest.mark.parametrize(("queue_timeout", "retry"), [(0, 503), (200, 504)])
+async def test_run_with_effects_gets_507_even_if_no_node_is_left(tmp_path, monkeypatch, queue_timeout, retry):
+    async def lost(*_, **__):
+        raise OutcomeUnknownError("lost")
+
+    async def run(how):
+        if how == "refused":
+            raise NodeStoppingError
+        if how == "ended":
+            sessions = gateway.server._guard._sessions
+            sessions._end_requests(next(iter(sessions._requests)), BrokenError("the session has ended"))
+            await asyncio.Future()
+        outage.setattr(TokenClient, "call", lost)
+        await lost()
+
+    fake_runs(monkeypatch, run)
+    async with running_gateway(tmp_path, queue_timeout=queue_timeout) as gateway, gateway.client() as http:
+        for network in False, True:
+            await gateway.admin.set_template("default", {"accounts": "all", "network": network})
+            for how in "refused", "ended", "lost":
+                with monkeypatch.context() as outage:
+                    status = (await post(http, how)).status_code
+                assert status == (507 if network and how != "refused" else retry), (network, how)
 
 
 async def test_run_that_keeps_starving_gets_504_and_no_verdict(gateway, monkeypatch):

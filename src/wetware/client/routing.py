@@ -5,8 +5,8 @@ Invariants:
 1. A request is sent again only if its node has said that it did not begin.
 2. The *home* is the connected node, or another one while that stops. It describes the template, and gets
    whatever no other node takes, so the caller sees a node's own reason for a refusal.
-3. Another node gets work only if it accepts the template, with at least the home's software and memory.
-   Otherwise a program's result would depend on its luck.
+3. Another node gets work only if it accepts the template, with at least the home's software, hosts and
+   memory. Otherwise a program's result would depend on its luck.
 4. A choice is only advice. Each node checks the caller and the template itself, and forwards a request for a
    sandbox that is awake elsewhere.
 

@@ -26,7 +26,7 @@ from wetware.gateway.caller import SCOPE_KEY, Caller, caller_of
 from wetware.gateway.errors import HttpError, error_response
 from wetware.gateway.exchange import Exchange, check_body_size
 from wetware.gateway.headers import HostNames, credential_of, read_headers
-from wetware.gateway.run_queue import as_retryable, is_run_request
+from wetware.gateway.run_queue import is_run_request, run_error
 from wetware.tokens.errors import InvalidTokenError
 
 if TYPE_CHECKING:
@@ -93,7 +93,9 @@ class Guard:
                 log.exception("%s %.200r failed", scope["method"], scope["path"])
                 error = InternalError("the gateway has failed: see its log")
             effects = caller_of(scope).effects if SCOPE_KEY in scope else ()
-            response = error_response(as_retryable(error) if queued_until else error, effects)
+            if is_run_request(scope):
+                error = run_error(error, effects, is_queued=bool(queued_until))
+            response = error_response(error, effects)
             status = response.status_code
             # If a response has begun, the server closes the connection, so that it does not look complete.
             if not exchange.status:

@@ -8,22 +8,26 @@ import re
 import time
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import LimitError, OutcomeUnknownError, WetwareError
+from wetware.errors import LimitError, NodeStoppingError, OutcomeUnknownError, WetwareError
 from wetware.gateway.errors import HttpError, status_of
+from wetware.kept.placement import NO_MATCHING_NODE
 from wetware.tokens.errors import NotPermittedError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from starlette.types import Scope
 
     from wetware.gateway.caller import Caller
     from wetware.tokens.client import RunOutcome
 
-__all__ = ["as_retryable", "is_run_request", "run_when_possible"]
+__all__ = ["is_run_request", "run_error", "run_when_possible"]
 
 FIRST_RETRY_SECONDS: Final = 0.05
 MAX_RETRY_SECONDS: Final = 1.0
 MAX_ATTEMPTS: Final = 4
+_MAY_HAVE_RUN: Final = "it may have had effects, so it was not repeated"
 _RUN_PATH: Final = re.compile(r"(/templates/[^/]+)?/run_code")
 """Any other path must keep the lower limit on bodies."""
 
@@ -33,9 +37,11 @@ def is_run_request(scope: Scope) -> bool:
     return bool(scope["method"] == "POST" and _RUN_PATH.fullmatch(scope["path"]))
 
 
-def as_retryable(error: WetwareError) -> WetwareError:
-    """Return an error with status 504 in place of one that means "try again later"."""
-    return HttpError(504, str(error)) if status_of(error) in (429, 503) else error
+def run_error(error: WetwareError, effects: Sequence[str], *, is_queued: bool) -> WetwareError:
+    """Replace a status that means "try again later": by 507 after effects, or else by 504 if it is queued."""
+    if status_of(error) in (429, 503, 504) and (effects or is_queued):
+        return HttpError(507 if effects else 504, str(error))
+    return error
 
 
 async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
@@ -46,31 +52,43 @@ async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
     until, delay, attempts = caller.queued_until, FIRST_RETRY_SECONDS, 0
     while True:
         try:
+            # First, because no node may be left to ask afterwards, and the guard can end the request.
+            await _note_effects(caller, arguments["template"])
             run = await _run(caller, arguments)
         except LimitError as error:
+            caller.effects.clear()  # it has not begun
             if not until:
                 raise
-            problem, is_repeatable = str(error), True
+            problem = str(error)
         except OutcomeUnknownError as error:
             try:
-                is_repeatable = bool(
-                    await caller.session.call("is_repeatable", template=arguments["template"])
-                )
-            except WetwareError:  # no other node answers, or it is of 0.2.0
+                await _note_effects(caller, arguments["template"])  # it may have changed while the run waited
+            except WetwareError:  # no other node answers
                 raise error from None
             problem = str(error)
+        except WetwareError as error:
+            if error.error_code in (NodeStoppingError.error_code, NO_MATCHING_NODE):
+                caller.effects.clear()
+            raise
         else:
+            caller.effects[:] = [] if run.get("repeatable") else [_MAY_HAVE_RUN]
             if not run.get("stalled") and run["limit"] != NODE_MEMORY_LIMIT_NAME:
                 return run
             problem = f"the node, and not the code, has failed: the run {run['reason']}"
-            is_repeatable = run.get("repeatable", False)
-        if not is_repeatable:  # after a 504, the client would repeat the run's effects
-            raise HttpError(507, f"{problem}; it may have had effects, so it was not repeated")
+        if caller.effects:  # after a 504, the client would repeat the run's effects
+            raise HttpError(507, problem)
         attempts += 1
         if time.monotonic() + delay > until if until else attempts == MAX_ATTEMPTS:
             raise HttpError(504, problem)
         await asyncio.sleep(delay)
         delay = min(2 * delay, MAX_RETRY_SECONDS)
+
+
+async def _note_effects(caller: Caller, template: object) -> None:
+    with contextlib.suppress(NotPermittedError):  # a node of 0.2.0 cannot tell
+        if caller.effects or await caller.session.call("is_repeatable", template=template):
+            return
+    caller.effects.append(_MAY_HAVE_RUN)
 
 
 async def _run(caller: Caller, arguments: dict[str, object]) -> RunOutcome:

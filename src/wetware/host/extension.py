@@ -62,6 +62,7 @@ class ClusterContext:
         namespace: the cluster's namespace.
         start: the node's boot id, a random number that changes each time the node starts.
         serve: the addresses on which the operator allows programs to listen.
+        hosts: the hosts that the operator allows, by the name of their grant.
         peers: returns the other nodes, or None while this node is not connected to them.
         members: returns the records of all nodes, with their last heartbeats.
         heartbeat: returns this node's last heartbeat.
@@ -78,6 +79,7 @@ class ClusterContext:
     namespace: str
     start: int
     serve: Sequence[str]
+    hosts: Mapping[str, Sequence[str]]
     peers: Callable[[], ClusterPeers | None]
     members: Callable[[], Iterable[Record]]
     heartbeat: Callable[[], Heartbeat]

@@ -154,7 +154,13 @@ class KeptExtension(Extension):
                     InternalRecords(self._kv.store.service), sessions, str(self._cluster.heartbeat().peer)
                 ),
                 Launcher(
-                    self.templates, accounts, admission, sessions, self._guests.executor, self.check_node
+                    self.templates,
+                    accounts,
+                    admission,
+                    sessions,
+                    self._guests.executor,
+                    self.check_node,
+                    self._cluster.hosts,
                 ),
                 self._work.lease,
                 self._reach,

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from functools import partial
+from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple, Unpack, cast
 
 from wetware.base.hash_seed import SEED_WARNING, asks_for_hash_seed
@@ -13,6 +15,7 @@ from wetware.kept.node.stranded import check_fits
 from wetware.kept.placement import UNSUITABLE_NODE, has_volume
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.session import launcher as session_launcher
+from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.resumed import ResumedProgram
@@ -104,7 +107,10 @@ def _free_start(process: Process, _exit: object) -> None:
 
 
 class Launcher:
-    """Starts the interpreters of a node's kept sandboxes. `check_node` raises unless it meets a `where`."""
+    """Starts the interpreters of a node's kept sandboxes.
+
+    `check_node` raises unless the node meets a `where`. For `hosts`, see `ClusterContext`.
+    """
 
     def __init__(
         self,
@@ -114,8 +120,10 @@ class Launcher:
         sessions: SessionStore,
         executor: Executor,
         check_node: Callable[[Sequence[str]], None],
+        hosts: Mapping[str, Sequence[str]],
     ) -> None:
         self._check_node = check_node
+        self._hosts = hosts
         self.accounts, self._admission = accounts, admission
         self._templates, self._sessions, self._executor = templates, sessions, executor
 
@@ -134,9 +142,26 @@ class Launcher:
             "where": cast("list[str]", stored.get("where", [])),
             "stays": not stored.get("where") and (has_volume(stored) or bool(stored.get("capabilities"))),
             "refusal": refusal,
-            "software": [*cast("list[str]", stored.get("packages", [])), *["bash"] * bool(shell_commands())],
+            "software": [
+                *cast("list[str]", stored.get("packages", [])),
+                *["bash"] * bool(shell_commands()),
+                *self._host_digests(account, stored),
+            ],
             "memory": Limits.of(cast("Mapping[str, object] | None", stored.get("limits"))).memory,
         }
+
+    def _host_digests(self, account: str, stored: Mapping[str, object]) -> list[str]:
+        """Return a hash for each host that a template gets here. It covers the leash, which can refuse calls."""
+        grant = self.accounts.grant_of(account)
+        return [
+            sha256(
+                json.dumps([name, host, grant.leashes.get(name)], sort_keys=True, default=str).encode()
+            ).hexdigest()[:16]
+            for name, hosts in self._hosts.items()
+            if name in grant
+            and (stored.get("network") or (name == HTTP_GRANT and stored.get("secret_headers")))
+            for host in hosts
+        ]
 
     async def _stored_arguments(self, account: str, template: str, *, internet: bool) -> dict[str, object]:
         found = await self._templates(account, template)

@@ -137,6 +137,10 @@ class AccountNetwork(Generic[K]):
         """Return, by capability name, a function that creates that network capability for an account."""
         return {name: partial(self._revocable_copy_for, server) for name, server in self._granted.items()}
 
+    def hosts(self) -> dict[str, list[str]]:
+        """Return the hosts that each capability allows, by its name."""
+        return {name: each.scope.hosts for name, each in self._granted.items() if hasattr(each, "scope")}
+
     def _revocable_copy_for(self, server: CopyableCapability, account: K) -> Server:
         lent: Server = server.lent()
         if (scope := getattr(lent, "scope", None)) is not None:  # or each login would bring a new quota

@@ -58,6 +58,11 @@ class NetworkScope:
         self._depth = 0
         self.quota = HolderQuota({HELD_BYTES_QUOTA: MAX_HELD_BYTES})
 
+    @property
+    def hosts(self) -> list[str]:
+        """The entries of this scope's own list, without their fixed addresses."""
+        return [] if self._allowed is None else list(map(str, self._allowed.entries))
+
     def lent(self) -> Self:
         """Return a child scope for another holder, which permits the same and has its own quota."""
         return type(self)(None, self)
