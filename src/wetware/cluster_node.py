@@ -67,6 +67,7 @@ from wetware.services.outbound.grants import AccountNetwork
 from wetware.services.pubsub.capabilities import PUBSUB_GRANT, PubSub
 from wetware.services.pubsub.relay import RELAY_GRANT, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
+from wetware.services.volume_identity import VolumeIdentities
 from wetware.services.volumes import AccountVolumes, reserve_volume
 from wetware.spawn.spec import VOLUME_PREFIX
 
@@ -226,6 +227,7 @@ class Cluster:
         self._multicast = ring is not None if multicast is None else multicast and ring is not None
         self._settings = settings
         self._volumes = dict(volumes or {})
+        self._identities = VolumeIdentities()
         self._parts: _Components | None = None
         self._registration: Registration | None = None
 
@@ -244,6 +246,8 @@ class Cluster:
             volumes = AccountVolumes()
             for name, path in self._volumes.items():
                 volume = stack.enter_context(reserve_volume(name, path))
+                self._identities.roots[name], _ = volume.host_location
+                self._identities.read(name)
                 self.extras[VOLUME_PREFIX + name] = partial(volumes.copy_for, volume)
                 stack.callback(self.extras.pop, VOLUME_PREFIX + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
@@ -334,6 +338,7 @@ class Cluster:
             start=self.server,
             serve=self._serve,
             hosts=self._network.hosts(),
+            volumes=self._identities,
             peers=lambda: self.node.guests.remote_nodes.cluster_peers,
             members=lambda: self.membership.core.table,
             heartbeat=self._latest_heartbeat,
@@ -462,7 +467,13 @@ class Cluster:
         """Return the metadata that this node publishes."""
         addresses = self._endpoint.advertised_addresses(self._static)
         meta = self.meta if self._takes_work else (*self.meta, NO_WORK_META_ENTRY)
-        return self._node_metadata.collect(meta, addresses, self.node.guests.extensions, starting=starting)
+        return self._node_metadata.collect(
+            meta,
+            addresses,
+            self.node.guests.extensions,
+            self._identities.metadata.values(),
+            starting=starting,
+        )
 
     def _latest_heartbeat(self) -> Heartbeat:
         """Return this node's latest heartbeat."""

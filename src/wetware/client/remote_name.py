@@ -67,12 +67,14 @@ class RemoteName(Place):
         self._steps = running.steps
         self._files = None
         try:
-            await self._show_process()
+            warnings = await self._show_process()
         except BaseException:
             await self.release(Then.PAUSE)
             raise
         self._origin = Origin(self._origin.start)
-        return losses
+        if warnings:
+            _log.warning("session %r: %s", self._name, notice_of(warnings))
+        return [*losses, *warnings]
 
     async def attach_files(self, files: CurrentFiles | None) -> None:
         self._files = cast("RemoteFiles | None", files)
@@ -91,8 +93,9 @@ class RemoteName(Place):
             with contextlib.suppress(WetwareError):
                 await self._show_process()
 
-    async def _show_process(self) -> None:
-        """Show the node the current process, and wait while that is frozen. Raises if the name was lost."""
+    async def _show_process(self) -> list[Loss]:
+        """Show the node the process, wait while that is frozen, and return warnings. Raises if refused."""
+        warnings: list[Loss] = []
         has_warned = False
         while self._held is not None:
             confirming = self._held.confirm(
@@ -100,11 +103,14 @@ class RemoteName(Place):
                 files=None if self._files is None else self._files.state,
                 timeout=self._timeout,
             )
-            if not (await self._node.await_slow_request(confirming)).frozen:
-                return
+            reply = await self._node.await_slow_request(confirming)
+            warnings += Losses.decode(bytes(reply.warnings)).pending
+            if not reply.frozen:
+                break
             if not has_warned:
                 _log.warning("session %r is frozen until its node reaches the store again", self._name)
             has_warned = True
+        return warnings
 
     async def store(self, snapshot: SavedSession | None, then: Then, _save: Save | None) -> None:
         assert self._held is not None, "its process was started with the name"

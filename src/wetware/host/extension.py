@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.services.volume_identity import VolumeIdentities
 
 __all__ = ["ClusterContext", "Extension", "create_extension", "log_extension_errors", "shut_down_extensions"]
 
@@ -63,6 +64,7 @@ class ClusterContext:
         start: the node's boot id, a random number that changes each time the node starts.
         serve: the addresses on which the operator allows programs to listen.
         hosts: the hosts that the operator allows, by the name of their grant.
+        volumes: the directories of the node's volumes.
         peers: returns the other nodes, or None while this node is not connected to them.
         members: returns the records of all nodes, with their last heartbeats.
         heartbeat: returns this node's last heartbeat.
@@ -80,6 +82,7 @@ class ClusterContext:
     start: int
     serve: Sequence[str]
     hosts: Mapping[str, Sequence[str]]
+    volumes: VolumeIdentities
     peers: Callable[[], ClusterPeers | None]
     members: Callable[[], Iterable[Record]]
     heartbeat: Callable[[], Heartbeat]

@@ -87,6 +87,7 @@ class Guests:
         executor: runs the processes.
         loader: compiles programs.
         bytecode: the cache of the programs' bytes.
+        mounts: the directories of the live processes.
         host: the host name that sessions report.
         remote_nodes: the sessions on other nodes, and the links to their processes.
         cap_store: the node's capability store.
@@ -127,7 +128,7 @@ class Guests:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._payers: weakref.WeakKeyDictionary[Owner | Process, Payer] = weakref.WeakKeyDictionary()
-        self._in_use: DirectoriesInUse[Process] = DirectoriesInUse()
+        self.mounts: DirectoriesInUse[Process] = DirectoriesInUse()
         executor.deliver = self._deliver_pause_or_resume
 
     # --- sessions ---
@@ -184,7 +185,7 @@ class Guests:
                 extension.revoke(account, why)
         self.remote_nodes.revoke(account, why)
         self.end_processes(account, why)
-        for process in self._in_use.with_revoked_volumes():  # a running process cannot give a mount back
+        for process in self.mounts.with_revoked_volumes():  # a running process cannot give a mount back
             if process.entry.live:
                 log.warning("process %d ends, because it has a volume of %s: %s", process.pid, account, why)
                 self.executor.apply(Kill(process.entry))
@@ -294,7 +295,7 @@ class Guests:
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"], plan["spans_nodes"] = handed.tenant, handed.spans_nodes
         if volumes:
-            self._in_use.check_no_write_conflict(volume for _, volume in volumes)
+            self.mounts.check_no_write_conflict(volume for _, volume in volumes)
         dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]
         capabilities = dict(plan.get("capabilities") or {})
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
@@ -312,7 +313,7 @@ class Guests:
                 self._exclude_approval_time(process, asking)
         process.payers, process.program_bytes = payers, self.loader.loaded_bytes_of(plan["program"])
         # For a web application, `process` is the leader, which outlives the request workers.
-        self._in_use.record_mounts(process, dirs, (volume for _, volume in volumes))
+        self.mounts.record_mounts(process, dirs, (volume for _, volume in volumes))
         if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
             self._start_task_ignoring_errors(partial(_hold_volumes, held, process))
         if client_session is not None:

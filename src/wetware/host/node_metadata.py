@@ -54,6 +54,7 @@ class NodeMetadata:
         meta: Iterable[str],
         addresses: Iterable[Address],
         extensions: Iterable[Extension],
+        volumes: Iterable[str] = (),
         *,
         starting: bool,
     ) -> tuple[str, ...]:
@@ -63,6 +64,7 @@ class NodeMetadata:
             meta: the operator's entries.
             addresses: the node's advertised addresses.
             extensions: the node's extensions.
+            volumes: the entries of its volumes, which are left out if there is no space.
             starting: raise an error for invalid entries. A running node instead logs the error of an
                 extension, and omits that extension's entries.
         """
@@ -78,9 +80,10 @@ class NodeMetadata:
                 if added := list(extension.metadata()):
                     self._validate([*entries, *added], type(extension).__name__)
                     entries += added
-        if commit := current_commit():
+        commit = current_commit()
+        for entry in (*volumes, f"ww.commit={commit}") if commit else volumes:
             with contextlib.suppress(LocalError):  # the operator's entries may have left no space
-                self._validate([*entries, entry := f"ww.commit={commit}"], "this node")
+                self._validate([*entries, entry], "this node")
                 entries.append(entry)
         return tuple(entries)
 

@@ -161,6 +161,8 @@ class KeptExtension(Extension):
                     self._guests.executor,
                     self.check_node,
                     self._cluster.hosts,
+                    self._work.volume_bindings(),
+                    self._guests.mounts,
                 ),
                 self._work.lease,
                 self._reach,

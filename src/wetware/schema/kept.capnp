@@ -35,7 +35,8 @@ interface Sandboxes {
   # Say how this node would run a template, or with `id` that of a sandbox, so that a client can choose a node.
   # `holder` is the node on which it is awake. `stays` means that the template uses a volume or a capability,
   # which differ between nodes, and has no `where`. `refusal` is empty if the node accepts the template.
-  # `software` and `memory` are what a new sandbox would get.
+  # `software` and `memory` are what a new sandbox would get. `software` includes a hash of each allowed host.
+  # The `holder` of a sleeping sandbox is the node that has its writable volumes, if it has any.
 }
 
 interface KeptSandbox extends(Sandbox.Sandbox) {
@@ -79,9 +80,10 @@ interface HeldSession {
   end @1 (delete :Bool) -> (deleted :Bool);
   # Give up the name. With `delete`, also delete the session; a node of 0.2.0 does not.
 
-  confirm @2 (process :Process.Process, files :Core.State, timeout :Float64) -> (frozen :Bool);
+  confirm @2 (process :Process.Process, files :Core.State, timeout :Float64) -> (frozen :Bool, warnings :Data);
   # Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
   # few seconds. A node that stops saves `process`, or else `files` (from `Sandbox.keepFiles`; may be null).
+  # It also fails if `process` has another directory than before as a writable volume. `warnings` is like `losses`.
 }
 
 struct File {

@@ -192,7 +192,8 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
         """Say how this node would run a template, or with `id` that of a sandbox, so that a client can choose a node.
         `holder` is the node on which it is awake. `stays` means that the template uses a volume or a capability,
         which differ between nodes, and has no `where`. `refusal` is empty if the node accepts the template.
-        `software` and `memory` are what a new sandbox would get.
+        `software` and `memory` are what a new sandbox would get. `software` includes a hash of each allowed host.
+        The `holder` of a sleeping sandbox is the node that has its writable volumes, if it has any.
         """
         ...
 class Sandboxes_Server(_rt.Server, client=Sandboxes):
@@ -525,10 +526,11 @@ class HeldSession_ConfirmParams(_rt.StructReader, size=(1, 2), id=0xf120b93685e4
         return _rt.new_message(HeldSession_ConfirmParams_Builder, fields)
 class HeldSession_ConfirmParams_Builder(HeldSession_ConfirmParams, _rt.StructBuilder): __slots__ = ()
 
-class HeldSession_ConfirmResults(_rt.StructReader, size=(1, 0), id=0xb0fce307ae2141cf):
+class HeldSession_ConfirmResults(_rt.StructReader, size=(1, 1), id=0xb0fce307ae2141cf):
     __slots__ = ()
     Builder: _rt.TypeAlias = "HeldSession_ConfirmResults_Builder"
     frozen: _rt.Bool = _rt.at(0)
+    warnings: _rt.Data = _rt.at(0)
     @staticmethod
     def new(**fields: _rt.Unpack[HeldSession_ConfirmResults_Fields]) -> HeldSession_ConfirmResults_Builder:
         return _rt.new_message(HeldSession_ConfirmResults_Builder, fields)
@@ -559,6 +561,7 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     def confirm(self, **params: _rt.Unpack[HeldSession_ConfirmParams_Fields]) -> HeldSession_ConfirmResults_Promise:
         """Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
         few seconds. A node that stops saves `process`, or else `files` (from `Sandbox.keepFiles`; may be null).
+        It also fails if `process` has another directory than before as a writable volume. `warnings` is like `losses`.
         """
         ...
 class HeldSession_Server(_rt.Server, client=HeldSession):
@@ -713,7 +716,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "files": "core_capnp.State | core_capnp.State_Server | None", "timeout": "float",
     }, total=False)
     HeldSession_ConfirmResults_Fields = _rt.TypedDict("HeldSession_ConfirmResults_Fields", {
-        "frozen": "bool",
+        "frozen": "bool", "warnings": "_rt.Bytes",
     }, total=False)
     File_Fields = _rt.TypedDict("File_Fields", {"name": "_rt.Bytes", "content": "_rt.Bytes"}, total=False)
     Outcome_Fields = _rt.TypedDict("Outcome_Fields", {

@@ -224,6 +224,10 @@ class DirectoriesInUse(Generic[P]):
         if directories:
             self._mounts[process] = list(zip(directories, (each.access for each in volumes), strict=True))
 
+    def written_by(self, process: P) -> list[Path]:
+        """Return the directories that a live process can write to."""
+        return [directory.host for directory, _ in self._mounts.get(process, ()) if directory.writable]
+
     def with_revoked_volumes(self) -> list[P]:
         """Return the live processes that have mounted a volume that is now revoked."""
         return [

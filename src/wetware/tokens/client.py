@@ -146,6 +146,10 @@ class TokenAdmin:
         """Return all sandboxes by account and template. A node of 0.2.0 raises `NotPermittedError`."""
         return cast("list[TemplateUser]", await call_method(self._methods, "template_users"))
 
+    async def accept_volume(self, old: str, new: str) -> None:
+        """Make saved state that needs one directory resume on another, given their identities."""
+        await call_method(self._methods, "accept_volume", old=old, new=new)
+
     async def gateways(self) -> list[GatewayReport]:
         """Return the latest report of each gateway that is connected to this node."""
         return cast("list[GatewayReport]", await call_method(self._methods, "gateways"))

@@ -270,6 +270,7 @@ class TokenService:
             "remove_template": self._remove_template,
             "template_users": self._template_users,
             "gateways": self._gateways,
+            "accept_volume": self._work.volume_bindings().accept,
         }
 
     async def _add_token(self, name: str, account: str, digest: str, verifier: str) -> str:

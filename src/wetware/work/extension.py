@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from wetware.work.node.names import Accounts, AccountSession
     from wetware.work.node.node_lease import NodeLease
     from wetware.work.node.secret_store import SecretStore
+    from wetware.work.node.volume_bindings import VolumeBindings
 
 __all__ = ["WorkExtension"]
 
@@ -133,6 +134,13 @@ class WorkExtension(Extension):
             peers, beats = self._cluster.peers(), (each.beat for each in self._cluster.members())
             accepted = (beat for beat in beats if peers and peers.is_accepted(beat.peer))
             check_placement(where, me, accepted, any_version=any_version)
+
+    def volume_bindings(self) -> VolumeBindings:
+        """Return the object that keeps saved state with its volumes."""
+        from wetware.kv.internal_records import InternalRecords
+        from wetware.work.node.volume_bindings import VolumeBindings
+
+        return VolumeBindings(self._cluster, InternalRecords(self._kv.store.service))
 
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse an account's work with these arguments, or "" if it would not.

@@ -20,6 +20,7 @@ class _Commands(LazyGroup):
         "publish": ("wetware.cli.cluster.pubsub", "publish", "Publish messages to a topic."),
         "subscribe": ("wetware.cli.cluster.pubsub", "subscribe", "Print the messages published to a topic."),
         "key": ("wetware.cli.cluster.key", "key", "Create, show or rotate the cluster key."),
+        "accept-volume": ("wetware.cli.cluster.accept_volume", "accept_volume", "Accept a new directory."),
     }
 
 

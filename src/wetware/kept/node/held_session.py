@@ -19,7 +19,7 @@ from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
 from wetware.kv.client import HeldLease
 from wetware.kv.named_blobs import NOT_REPLICATED
-from wetware.sandbox.core.losses import Loss, LossKind, Receipt
+from wetware.sandbox.core.losses import Loss, Losses, LossKind, Receipt
 from wetware.sandbox.snapshots.saved import NameInUseError, kept_in
 from wetware.schema import kept_capnp as wire
 from wetware.work.node.node_lease import LEASE_SECONDS
@@ -56,7 +56,7 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
     if (last_save := access.state.last_saves.get(address.id)) is not None:
         await asyncio.wait([last_save], timeout=_LAST_SAVE_WAIT_SECONDS)
     found = await keeper.ledger.find_or_clear(address) or Entry(
-        address, Record(name=name, created=time.time())
+        address, Record(name=name, created=time.time(), volumes={})
     )
     await keeper.lease.take()  # both leases end in the same outage, and only the node's is monitored
     lease, entry = await _lease_of(access), None
@@ -102,6 +102,7 @@ class _HeldSession(wire.HeldSession_Server):
         self._files: Callable[[], Awaitable[SavedSession]] | None = None
         self._postponed: SavedSession | None = None  # a last save that waits for the bucket
         self._timeout = entry.record.timeout
+        self._record = entry.record
         self._is_confirmed, self._stopping = False, asyncio.Event()
         self._receipt = Receipt.of(entry.record.losses.pending)  # its client has them from `hold`
         self._guard = self._keeper.new_guard(self._claim, lambda: self._process, self._on_lost)
@@ -173,6 +174,7 @@ class _HeldSession(wire.HeldSession_Server):
         # A stop would copy another account's memory into this session.
         if not isinstance(found := local(process), ProcessFacade) or not found.is_of(self._access.account):
             raise LocalError("cannot keep the session: use a process of this account on this node")
+        warnings = Losses() if found.process is self._process else await self._bind(found.process)
         self._process, self._files = found.process, _snapshot_of(files) if files else None
         self._timeout, self._is_confirmed = timeout_from_wire(timeout), True
         if not (keeper.lease.is_confirmed and guard.thawed.is_set()):
@@ -182,7 +184,22 @@ class _HeldSession(wire.HeldSession_Server):
         if self._claim.new_lease is None:  # it is no longer guarded, and the store has the reason
             found.process.kill()
             await self._open_keeper().ledger.check(self._claim)
-        return {"frozen": not guard.thawed.is_set()}
+        return {"frozen": not guard.thawed.is_set(), "warnings": warnings.encode()}
+
+    async def _bind(self, process: Process) -> Losses:
+        """Check and store the directories of a new process, before its first snippet. Return any warning."""
+        try:
+            bound = await self._keeper.launcher.bind_process(process, replace(self._record, losses=Losses()))
+            if bound.volumes and bound.volumes != self._record.volumes:
+                await self._keeper.ledger.update_claimed(
+                    self._claim, lambda each: replace(each, volumes=bound.volumes)
+                )
+                self._record = bound
+        except WetwareError:
+            process.kill()
+            self._receipt = Receipt()  # the client that opens it on the right node must get its losses
+            raise
+        return bound.losses
 
     async def save(
         self, *, state: State, timeout: float, last: bool, context: object

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple, Unpack, cast
@@ -13,6 +14,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.kept.node.steps import Steps
 from wetware.kept.node.stranded import check_fits
 from wetware.kept.placement import UNSUITABLE_NODE, has_volume
+from wetware.pool.core.placement import Condition
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.session import launcher as session_launcher
 from wetware.services.outbound.grants import HTTP_GRANT
@@ -23,6 +25,7 @@ from wetware.work.core.waiting import RefusedError
 from wetware.work.job_types import JobSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.names import resolve_spec
+from wetware.work.node.volume_bindings import VolumeBindings, unbound_warning, writable_volumes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -35,6 +38,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.sandbox.spawner import Runnable, StartSpec
     from wetware.schema.kept_capnp import Sandboxes_OfferResults_Fields
+    from wetware.services.volumes import DirectoriesInUse
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
 
@@ -121,9 +125,13 @@ class Launcher:
         executor: Executor,
         check_node: Callable[[Sequence[str]], None],
         hosts: Mapping[str, Sequence[str]],
+        bindings: VolumeBindings,
+        mounts: DirectoriesInUse[Process],
     ) -> None:
         self._check_node = check_node
         self._hosts = hosts
+        self._bindings = bindings
+        self._mounts = mounts
         self.accounts, self._admission = accounts, admission
         self._templates, self._sessions, self._executor = templates, sessions, executor
 
@@ -133,15 +141,11 @@ class Launcher:
 
     async def offer(self, account: str, template: str, *, internet: bool) -> Sandboxes_OfferResults_Fields:
         """See `Sandboxes.offer`. Raises `WetwareError` unless the account may use the template."""
-        stored, refusal = await self._stored_arguments(account, template, internet=internet), ""
-        try:
-            self._check_accepts(account, stored)
-        except WetwareError as error:
-            refusal = str(error)
+        stored = await self._stored_arguments(account, template, internet=internet)
         return {
             "where": cast("list[str]", stored.get("where", [])),
             "stays": not stored.get("where") and (has_volume(stored) or bool(stored.get("capabilities"))),
-            "refusal": refusal,
+            "refusal": self._refusal(account, stored),
             "software": [
                 *cast("list[str]", stored.get("packages", [])),
                 *["bash"] * bool(shell_commands()),
@@ -151,7 +155,7 @@ class Launcher:
         }
 
     def _host_digests(self, account: str, stored: Mapping[str, object]) -> list[str]:
-        """Return a hash for each host that a template gets here. It covers the leash, which can refuse calls."""
+        """Return a hash for each host that a template gets here. It covers the leash on its grant."""
         grant = self.accounts.grant_of(account)
         return [
             sha256(
@@ -167,6 +171,13 @@ class Launcher:
         found = await self._templates(account, template)
         return {name: found[name] for name in found if internet or name in _OFFLINE_ARGUMENTS}
 
+    def _refusal(self, account: str, stored: Mapping[str, object]) -> str:
+        try:
+            self._check_accepts(account, stored)
+        except WetwareError as error:
+            return str(error)
+        return ""
+
     def _check_accepts(self, account: str, stored: Mapping[str, object]) -> None:
         self._check_node(cast("list[str]", stored.get("where", [])))
         try:
@@ -175,6 +186,25 @@ class Launcher:
             )
         except RefusedError as error:
             raise error.with_code(UNSUITABLE_NODE) from None
+
+    async def bind(self, account: str, record: Record) -> Record:
+        """Return the record with which a sandbox can start here. Raises like `VolumeBindings.bind`."""
+        stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
+        bound = await self._bind(record, writable_volumes(stored), cast("list[str]", stored.get("where", [])))
+        # A node that is about to refuse the sandbox must not tie it to its own directory.
+        return record if bound == record or self._refusal(account, stored) else bound
+
+    async def bind_process(self, process: Process, record: Record) -> Record:
+        """Like `bind`, for a named session, whose client has chosen the directories."""
+        return await self._bind(record, self._bindings.names_of(self._mounts.written_by(process)), ())
+
+    async def _bind(self, record: Record, names: Sequence[str], where: Sequence[str]) -> Record:
+        volumes = await self._bindings.bind(
+            record.volumes, names, lambda node: all(Condition.parse(each).holds(node) for each in where)
+        )
+        if volumes is None:
+            return record.with_losses(Loss(LossKind.ENVIRONMENT, detail=unbound_warning(names)))
+        return replace(record, volumes=volumes)
 
     async def launch(
         self, account: str, record: Record, origin: session_launcher.Origin

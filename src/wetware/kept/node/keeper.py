@@ -34,6 +34,7 @@ from wetware.sandbox.session.launcher import Launched, Origin
 from wetware.sandbox.session.place import Then
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
+from wetware.work.node.volume_bindings import VolumeElsewhereError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -106,11 +107,12 @@ class Keeper:
     # --- finding
     @contextlib.asynccontextmanager
     async def locate(
-        self, address: Address, *, wake: bool, known: Receipt = _NO_RECEIPT
+        self, address: Address, *, wake: bool, fork: bool = False, known: Receipt = _NO_RECEIPT
     ) -> AsyncIterator[AwakeSandbox | KeptSandbox | Entry]:
         """Yield a sandbox that is awake here, its capability at its holder, or its entry if it stays asleep.
 
         Unless it is on another node, the block holds its lock. Raises `NoSandboxError`.
+        To `wake` or `fork` it, the node with its volumes counts as its holder.
         For `known`, see `Sandboxes.open`.
         """
         deadline = (began := time.monotonic()) + HOLDER_WAIT_SECONDS
@@ -135,6 +137,8 @@ class Keeper:
                     if box.has_ended:
                         continue
                 # If this node is the holder but has no process, it has restarted, or could not release it.
+                if entry.holder in ("", self.ledger.me) and box is None and (wake or fork):
+                    entry = await self._with_volumes(entry)
                 if entry.holder in ("", self.ledger.me):
                     found: AwakeSandbox | Entry | None = self.awake.get(address) or entry
                     if wake and found is entry:
@@ -157,9 +161,18 @@ class Keeper:
             else:
                 yield elsewhere
                 return
+        volumes = "".join(f" and has its volume {name!r}" for name in entry.record.volumes or ())
         raise BrokenError(
-            f"cannot reach the node that runs sandbox {address.id}: try again, or use that node"
+            f"cannot reach the node that runs sandbox {address.id}{volumes}: try again, or use that node"
         )
+
+    async def _with_volumes(self, entry: Entry) -> Entry:
+        """Bind a sleeping sandbox to its directories, or name the node that has them as its holder."""
+        with waking():
+            try:
+                return entry._replace(record=await self.launcher.bind(entry.address.account, entry.record))
+            except VolumeElsewhereError as error:
+                return entry._replace(holder=error.peer)
 
     # --- starting
     async def create(self, address: Address, record: Record, start: Start | None = None) -> Entry:
@@ -185,6 +198,7 @@ class Keeper:
                 )
         except LimitError as error:  # another node may have space
             raise error.with_code(UNSUITABLE_NODE if error.limit == "blob-space" else "") from None
+        record = await self.launcher.bind(address.account, record)
         # The process comes first, so that a refusal leaves no record.
         box, entry, cid = await self._start(Entry(address, record), Origin(start, renewed=True)), None, ""
         try:

@@ -46,6 +46,7 @@ from wetware.kv.core.transaction import Space
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt, notice_of
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.work.node.volume_bindings import is_binding
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -157,6 +158,7 @@ class Record(SandboxOptions):
 
     Release 0.2.0 preserves `losses`, but reads and changes only the texts `notice` and `warning` beside them.
     `files_saved` equals `saved` if the last save renewed only the files.
+    `volumes` is its binding (`work/node/volume_bindings.py`), which release 0.3.0 preserves.
     """
 
     created: float
@@ -174,6 +176,7 @@ class Record(SandboxOptions):
     claim: str = ""
     expires_at_uptime: float = 0.0
     key: str = ""
+    volumes: Mapping[str, str] | None = None
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
     @property
@@ -210,6 +213,7 @@ class Record(SandboxOptions):
             all(0 <= each <= _MAX_UNIX_TIME for each in times)
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
             and all(isinstance(each, str) for each in (self.name, self.save_error))
+            and (self.volumes is None or is_binding(self.volumes))
         ):
             raise LocalError("a field has an invalid value")
 

@@ -177,7 +177,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         if (entry := await keeper.ledger.find_or_clear(address)) is not None:
             return {"info": entry.info().encode()}
         # The lock is held to the end, so that a sandbox has only one snapshot in memory at a time.
-        async with keeper.locate(self._address, wake=False) as found:
+        async with keeper.locate(self._address, wake=False, fork=True) as found:
             start: Start | None
             if isinstance(found, AwakeSandbox) and force:
                 await uninterrupted(found.save(force="it was forked"))

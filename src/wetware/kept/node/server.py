@@ -32,7 +32,7 @@ class SandboxesServer(wire.Sandboxes_Server):
         from wetware.kept.records import SandboxOptions, new_id
 
         keeper, account = self._access.keeper(manage=True), self._access.account
-        record = Record(**vars(SandboxOptions.from_client(options)), created=time.time(), key=key)
+        record = Record(**vars(SandboxOptions.from_client(options)), created=time.time(), key=key, volumes={})
         entry = await keeper.create(Address(account, new_id(account, "create", key)), record)
         unapplied = sorted(name for name, _ in record.overrides.items() - entry.record.env.items())
         return {"info": replace(entry.info(), unapplied_env=unapplied).encode()}
@@ -79,6 +79,8 @@ class SandboxesServer(wire.Sandboxes_Server):
     async def offer(self, *, template: str, id: str, context: object) -> wire.Sandboxes_OfferResults_Fields:  # noqa: A002 - the schema's name
         from wetware.kept.node.ledger import Address
         from wetware.kept.records import NoSandboxError
+        from wetware.work.core.waiting import RefusedError
+        from wetware.work.node.volume_bindings import VolumeElsewhereError
 
         keeper, account = self._access.keeper(manage=not id), self._access.account
         if not id:
@@ -87,7 +89,14 @@ class SandboxesServer(wire.Sandboxes_Server):
             raise NoSandboxError.of(id)
         record = (entry := await keeper.ledger.get(Address(account, id))).record
         offer = await keeper.launcher.offer(account, record.template_name, internet=record.internet)
-        return {**offer, "holder": entry.holder}
+        try:
+            await keeper.launcher.bind(account, record)
+        except VolumeElsewhereError as error:
+            return {**offer, "holder": entry.holder or error.peer, "refusal": str(error)}
+        except RefusedError as error:  # another node may be too old to refuse it
+            return {**offer, "holder": entry.holder or keeper.ledger.me, "refusal": str(error)}
+        is_bound_here = record.volumes and not offer["refusal"]
+        return {**offer, "holder": entry.holder or (keeper.ledger.me if is_bound_here else "")}
 
     async def hold(self, *, name: str, context: object) -> wire.Sandboxes_HoldResults_Fields:
         from wetware.kept.node.held_session import hold_session

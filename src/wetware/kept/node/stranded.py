@@ -125,6 +125,10 @@ class StrandedFiles:
             return await asyncio.to_thread(_perform, files, operation, text_of(path), offset)
         except OSError as error:
             return {"errno": error.errno or errno.EIO}
+        except LocalError:
+            if not entry.record.volumes:
+                raise
+            return None  # the path may be in a volume, which the refusal to wake then names
 
     async def _load(self, address: Address, cid: str) -> SavedFiles:
         sessions = self._ledger.sessions.for_account(address.account, None)

@@ -47,7 +47,7 @@ class LossKind(StrEnum):
     FAILING_SAVES = "failing-saves"
     """It cannot be saved."""
     ENVIRONMENT = "environment"
-    """It lacks environment variables that were asked for."""
+    """It lacks environment variables that were asked for, or may have another node's volume."""
     TEXT = "text"
     """It is described only in words: by an older release, or so that one can read it."""
 

@@ -1,0 +1,154 @@
+"""Sandboxes, forks and named sessions resume only on the directories of their writable volumes."""
+
+import errno
+import shutil
+from dataclasses import replace
+
+import pytest
+from kept_cluster import new_sandbox
+from volume_nodes import TEMPLATE, volume_nodes
+
+from wetware.base.versions import Version
+from wetware.errors import LocalError, WetwareError
+from wetware.kept.node.ledger import RECORD_PREFIX, Address, Record
+from wetware.services.volume_identity import VolumeIdentities
+
+APPEND = "with open('/data/log', 'a') as f: f.write('x')\nopen('/data/log').read()"
+
+
+@pytest.fixture
+async def nodes(tmp_path):
+    async with volume_nodes(tmp_path) as found:
+        yield found
+
+
+async def asleep_on(node):
+    box = await new_sandbox(node.remote.sandboxes, APPEND)
+    await box.pause()
+    return box.id
+
+
+async def append(node, sandbox):
+    result = await (box := node.remote.sandboxes[sandbox]).run(APPEND)
+    await box.pause()
+    return result.value, ["volume 'data'" in str(each) for each in result.losses]
+
+
+async def forget_bindings(node):
+    ledger = node.node.features.kept.keeper().ledger
+    async for item in ledger.store.items(RECORD_PREFIX):
+        await ledger.update(Address(*item.key.split("/")[-2:]), lambda each: replace(each, volumes=None))
+
+
+@pytest.mark.parametrize("has_attributes", [True, False])
+def test_identity_follows_a_directory_but_not_its_copy(tmp_path, monkeypatch, has_attributes):
+    def identity(folder):
+        volumes = VolumeIdentities()
+        volumes.roots["data"] = tmp_path / folder
+        return volumes.read("data")
+
+    def unsupported(*_, **__):
+        raise OSError(errno.ENOTSUP, "not supported")
+
+    if not has_attributes:
+        monkeypatch.setattr("os.getxattr", unsupported)
+    (tmp_path / "a").mkdir()
+    first = identity("a")
+    shutil.copytree(tmp_path / "a", tmp_path / "copy")
+    (tmp_path / "a").rename(tmp_path / "moved")
+    assert identity("moved") == first
+    assert identity("copy") not in ("", first)
+    assert not identity("a")
+
+
+@pytest.mark.parametrize("volumes", [[], "a", {"data": 1}, {"data": "../x"}])
+def test_record_with_an_invalid_binding_is_damaged(volumes):
+    with pytest.raises(LocalError):
+        Record.decode(Record(created=0.0, volumes=volumes).encode())
+
+
+@pytest.mark.slow
+async def test_sandbox_and_its_fork_go_to_their_directory_whatever_the_guest_does_to_it(nodes):
+    a, b = await nodes.start("a"), await nodes.start("b")
+    wipe = "import os, shutil; shutil.rmtree('/data', ignore_errors=True); os.chmod('/data', 0)"
+    await (box := await new_sandbox(a.remote.sandboxes, wipe)).pause()
+    assert await append(b, box.id) == ("x", [])
+    await (fork := b.remote.sandboxes[(await b.remote.sandboxes[box.id].fork()).id]).pause()
+    assert await append(b, fork.id) == ("xx", [])
+    await b.client.nodes()
+    assert (await b.client.sandboxes[box.id].run(APPEND)).value == "xxx"
+    assert not list((nodes.path / "b").iterdir())
+
+
+@pytest.mark.slow
+async def test_sandbox_fails_without_its_directory_until_a_node_mounts_it_or_it_is_replaced(nodes):
+    b, a = await nodes.start("b"), await nodes.start("a")
+    box = b.remote.sandboxes[await asleep_on(a)]
+    await nodes.stop(a)
+    for request in box.fork, lambda: box.run("1"), lambda: box.files.read("/data/log"):
+        with pytest.raises(WetwareError, match=f"{a.identity} as the volume 'data'.*{b.identity}"):
+            await request()
+    await nodes.start("a")
+    assert await append(b, box.id) == ("xx", [])
+    for old, new in (a.identity, "0" * 12), ("data", b.identity):
+        with pytest.raises(WetwareError, match="cannot replace"):
+            await nodes.admin.accept_volume(old, new)
+    await nodes.admin.accept_volume(a.identity, b.identity)
+    assert await append(b, box.id) == ("x", [])
+    await nodes.admin.accept_volume(b.identity, a.identity)
+    assert await append(b, box.id) == ("xxx", [])
+
+
+@pytest.mark.slow
+async def test_directory_that_is_swapped_under_a_node_is_refused_unless_it_is_read_only(nodes):
+    sandbox = await asleep_on(a := await nodes.start("a"))
+    shutil.rmtree(nodes.path / "a")
+    (nodes.path / "a").mkdir()
+    with pytest.raises(WetwareError, match="volume 'data'"):
+        await append(a, sandbox)
+    await nodes.admin.set_template("default", {**TEMPLATE, "dirs": {"/data": "data:ro"}})
+    assert (await a.remote.sandboxes[sandbox].run("1")).ok
+
+
+@pytest.mark.slow
+async def test_older_sandbox_binds_only_if_one_directory_qualifies(nodes, monkeypatch):
+    a, without = await nodes.start("a"), await nodes.start()
+    sandbox = await asleep_on(a)
+    await forget_bindings(a)
+    with monkeypatch.context() as mixed:
+        mixed.setattr("wetware.work.node.volume_bindings.version_of", lambda *_: Version(0, 3))
+        assert await append(a, sandbox) == ("xx", [True])
+    assert await append(without, sandbox) == ("xxx", [])
+    b = await nodes.start("b")
+    assert await append(b, sandbox) == ("xxxx", [])
+    await forget_bindings(a)
+    assert await append(b, sandbox) == ("x", [True])
+    assert await append(a, sandbox) == ("xxxxx", [True])
+
+
+@pytest.mark.slow
+async def test_node_that_the_template_excludes_does_not_bind_an_older_sandbox(nodes):
+    b, a = await nodes.start("b"), await nodes.start("a", meta=["disk=a"])
+    await nodes.admin.set_template("default", {**TEMPLATE, "where": ["disk=a"]})
+    sandbox = await asleep_on(a)
+    await forget_bindings(a)
+    await nodes.stop(a)
+    with pytest.raises(WetwareError, match="disk=a"):
+        await append(b, sandbox)
+    assert await append(await nodes.start("a", meta=["disk=a"]), sandbox) == ("xx", [])
+
+
+@pytest.mark.slow
+async def test_named_session_is_refused_on_another_directory_and_an_older_one_is_warned(nodes, caplog):
+    async def use(node):
+        async with node.remote.interpreter(keep="notes", dirs={"/data": "data"}) as python:
+            result = await python.run(APPEND)
+        return result.value, [True for each in caplog.messages if "volume 'data'" in each]
+
+    a, b = await nodes.start("a"), await nodes.start("b")
+    assert await use(a) == ("x", [])
+    with pytest.raises(WetwareError, match=f"volume 'data' of node {a.cluster.me}"):
+        await use(b)
+    assert await use(a) == ("xx", [])
+    await forget_bindings(a)
+    assert await use(b) == ("x", [True])
