@@ -230,6 +230,7 @@ class WorkExtension(Extension):
                 self._cluster.heartbeat,
                 admission,
                 self._sandbox.sessions,
+                self.volume_bindings(),
                 self._guests.executor,
                 self.lease,
                 self.check_placement,

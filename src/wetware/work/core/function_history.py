@@ -43,7 +43,7 @@ class FunctionEvent(NamedTuple):
 
     Attributes:
         time: when it happened, in seconds since the epoch.
-        kind: `started`, `turn`, `question`, `answer`, `retried`, `restarted` or `continued`.
+        kind: `started`, `turn`, `question`, `answer`, `retried`, `restarted`, `continued` or `warning`.
         text: the question, the answer or the outcome, shortened to 200 characters.
         who: the person who was asked or has answered, as the function named them.
         account: the peer id of the account that answered, if it is known.

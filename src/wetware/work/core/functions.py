@@ -21,6 +21,7 @@ A step is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/source/NAME      the file that it came from (`function_history.py`)
     work/ACCOUNT/functions/origin/KEY       where a function's code came from (`function_history.py`)
     work/ACCOUNT/functions/history/KEY      its latest events
+    work/ACCOUNT/functions/volumes/KEY      the directories that it is bound to (`node/function_volumes.py`)
     work/ACCOUNT/functions/failed/KEY       the last `function` record of a failed function, for `retry`
     work/ACCOUNT/functions/early/KEY/ID/at-N
                                             when the answer to wait N was given
@@ -92,6 +93,7 @@ __all__ += [
 __all__ += ["AwaitedAnswer", "Function", "FunctionDefinition", "FunctionOutcome", "PendingWaitsReport"]
 __all__ += ["State", "awaited_answers", "functions_prefix", "idempotency_key_of", "parse_wait_number"]
 __all__ += ["ANSWER_TIME_PREFIX", "EXECUTION_TIMEOUT", "FAILED_PREFIX", "HISTORY_PREFIX", "KEPT_KINDS"]
+__all__ += ["VOLUMES_PREFIX"]
 __all__ += ["ORIGIN_PREFIX", "REGISTERED_ORIGIN_PREFIX", "is_execution_timeout"]
 
 FUNCTIONS_QUEUE: Final = "functions"
@@ -114,7 +116,9 @@ ORIGIN_PREFIX: Final = "origin/"
 HISTORY_PREFIX: Final = "history/"
 FAILED_PREFIX: Final = "failed/"
 ANSWER_TIME_PREFIX: Final = "at-"
+VOLUMES_PREFIX: Final = "volumes/"
 KEPT_KINDS: Final = (
+    VOLUMES_PREFIX,
     DEFINITION_PREFIX,
     STATE_PREFIX,
     FAILED_PREFIX,

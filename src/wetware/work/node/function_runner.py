@@ -55,6 +55,7 @@ from wetware.work.core.stalls import SteadyReasons
 from wetware.work.core.waiting import NO_FREE_SLOT, WaitingError, WaitingReason
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
 from wetware.work.node.function_step import FunctionExecutionStep
+from wetware.work.node.function_volumes import bind_function
 from wetware.work.node.named_objects import check_workers
 from wetware.work.node.task_runner import Claim, TaskRunner
 
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
+    from wetware.work.node.volume_bindings import VolumeBindings
     from wetware.work.node.worker import Worker
 
 __all__ = ["FunctionRunner"]
@@ -87,6 +89,7 @@ class FunctionRunner(TaskRunner[Function]):
         session: returns the session of an account on this node.
         sessions: the node's saved sessions.
         room: the maximum number of functions that execute at the same time; by default two per CPU.
+        bindings: keeps functions with their volumes.
 
     Attributes:
         session, sessions: as above.
@@ -114,10 +117,13 @@ class FunctionRunner(TaskRunner[Function]):
         session: Callable[[str], AccountSession],
         sessions: SessionStore,
         room: int | None = None,
+        bindings: VolumeBindings | None = None,
     ) -> None:
         super().__init__(worker, room or 2 * usable_cpus())
         self.session = session
         self.sessions = sessions
+        self._bindings = bindings
+        self._lacking_volumes: set[RecordKey] = set()
         self._function_records: dict[RecordKey, tuple[Function, int]] = {}
         self._messages: defaultdict[RecordKey, set[str]] = defaultdict(set)
         self._states: dict[RecordKey, str] = {}
@@ -257,6 +263,9 @@ class FunctionRunner(TaskRunner[Function]):
     def on_task(self, place: RecordKey, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._function_records)
         before, _ = self._function_records.pop(place, (None, 0))
+        if place in self._lacking_volumes and (task is None or task.holder):  # the reason is out of date
+            self._lacking_volumes.remove(place)
+            self.end_postponement(place)
         if task is None or (before is not None and before.instance_id != task.instance_id):
             self.end_postponement(place)
             for (each, _), execution in self.running.items():
@@ -320,6 +329,12 @@ class FunctionRunner(TaskRunner[Function]):
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
         claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
+        if self._bindings is not None and (task.turn or not self.must_end(place, task)):
+            try:
+                claim.put.update(await bind_function(self._bindings, self.worker, place, task))
+            except WetwareError:
+                self._lacking_volumes.add(place)
+                raise
         return claim
 
     def as_claimed(self, task: Function) -> Function:

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.work.node.names import Accounts
     from wetware.work.node.node_lease import NodeLease
     from wetware.work.node.task_runner import TaskRunner
+    from wetware.work.node.volume_bindings import VolumeBindings
     from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["run_worker"]
@@ -37,6 +38,7 @@ async def run_worker(
     me: Callable[[], Heartbeat],
     admission: AdmissionControl,
     sessions: SessionStore,
+    bindings: VolumeBindings,
     executor: Executor,
     lease: NodeLease,
     check_placement: Callable[[object], None],
@@ -49,6 +51,7 @@ async def run_worker(
         me: returns the node's latest heartbeat.
         admission: decides which accounts' work may start on the node.
         sessions: the node's saved sessions.
+        bindings: keeps functions with their volumes.
         executor: runs the node's processes.
         lease: the node's lease.
         check_placement: see `Worker`.
@@ -72,7 +75,7 @@ async def run_worker(
         ),
         ScheduleRunner,
         ExpiryRunner,
-        partial(FunctionRunner, session=session_of, sessions=sessions),
+        partial(FunctionRunner, session=session_of, sessions=sessions, bindings=bindings),
     ]
     worker = Worker(
         InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease, check_placement
