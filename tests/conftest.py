@@ -11,7 +11,7 @@ from guests_fixtures import c_program, go_module, go_program, py_component, pyth
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 from node_fleet import Fleet
-from timers import GENEROUS_SECONDS, set_timers
+from timers import TEST_SECONDS, set_timers
 
 from wetware import Node
 from wetware.cli.main import GC_THRESHOLD
@@ -59,7 +59,7 @@ def node_class():
 @pytest.fixture(scope="session", autouse=True)
 def generous_timers():
     """Make the product's timers generous, and provide their real values."""
-    return set_timers(GENEROUS_SECONDS)
+    return set_timers(TEST_SECONDS)
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ def real_timers(generous_timers, real_processes):
     """Give the product's timers their real values, for a test that is about them."""
     set_timers(generous_timers)
     yield
-    set_timers(GENEROUS_SECONDS)
+    set_timers(TEST_SECONDS)
 
 
 def pytest_configure(config):

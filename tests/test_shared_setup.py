@@ -184,7 +184,7 @@ def test_fixture_restores_the_real_timers(real_timers):
 
 def test_timers_are_generous_by_default(generous_timers):
     assert with_default_limits(None).deadline == launcher.DEFAULT_DEADLINE_SECONDS > 30
-    assert [name for name, real in generous_timers.items() if real >= GENEROUS_SECONDS[name]] == []
+    assert [name for name, seconds in GENEROUS_SECONDS.items() if generous_timers[name] >= seconds] == []
 
 
 @in_virtual_time

@@ -28,6 +28,7 @@ def preload(name, skipped):
 def run(request):
     """Run a command as `python -c` or `python -m` would."""
     sys.modules["wetware.wasm.python.download_cache"]._PROCESS = secrets.token_hex()  # drawn at its import
+    os.environ.setdefault("WW_START_GRACE", f"{timers.GRACE_SECONDS}s")  # its default was fixed at the import
     option, program, *arguments = request["words"]
     sys.argv = [option, *arguments]
     if request["adds_cwd_to_path"]:
@@ -44,7 +45,7 @@ def main():
     os.environ["WW_HINTS_FOR"] = "shell"  # `ww` sets it before its imports
     gc.disable()
     preload("wetware", set(SKIPPED_MODULES) - set(wanted))
-    timers.set_timers(timers.GENEROUS_SECONDS)
+    timers.set_timers(timers.TEST_SECONDS)
     guest_sources.read_guest_sources_once()
     request = fork_requests.serve(int(descriptor))
     gc.enable()

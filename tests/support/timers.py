@@ -20,6 +20,9 @@ GENEROUS_SECONDS = {
     "work.node.function_step.CANCEL_GRACE_SECONDS": 200.0,
 }
 """Timers that give up on something slow. Those that detect a lost node are not here: tests wait for them."""
+GRACE_SECONDS = 5.0
+"""Shorter than the product's, because many tests stop a node during a job that never ends."""
+TEST_SECONDS = {**GENEROUS_SECONDS, "cluster.environment.GRACE_SECONDS": GRACE_SECONDS}
 
 
 def set_timers(seconds: dict[str, float]) -> dict[str, float]:

@@ -14,6 +14,7 @@ from waiting import until
 import wetware
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
 from wetware.cli.stop import stop as stop_command
+from wetware.client.routing import STOP_WAIT_SECONDS
 from wetware.cluster import environment
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.sandbox import run
@@ -82,7 +83,7 @@ def test_default_grace_covers_a_job_and_fits_the_timeouts_of_stops(real_timers):
     allowed = [int(each) for each in re.findall(r"(?:TimeoutStopSec=|GracePeriodSeconds: )(\d+)", files)]
     allowed += [each.default for each in stop_command.params if each.name == "timeout"]
     assert len(allowed) == 5
-    assert min(allowed) > environment.GRACE_SECONDS + DRAIN_TIMEOUT_SECONDS
+    assert min(*allowed, STOP_WAIT_SECONDS) > environment.GRACE_SECONDS + DRAIN_TIMEOUT_SECONDS
 
 
 async def test_only_a_handle_that_may_read_a_name_sees_its_absence():

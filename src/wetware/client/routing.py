@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NodeAccess", "Router", "Work"]
 
-STOP_WAIT_SECONDS: Final = 90.0
+STOP_WAIT_SECONDS: Final = 120.0
 """How long a request waits if only a stopping node can take it. That is as long as a stop may take."""
 _RETRY_SECONDS: Final = 0.5
 _AVOID_SECONDS: Final = 3.0
