@@ -6,13 +6,15 @@ import contextlib
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
 from guests_fixtures import PYTHON_GUESTS
+from waiting import until
 
-from wetware import Cluster, Node
+from wetware import Cluster, Node, idempotency_key
 from wetware.capnp.client import hook_of
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.kv.backup.client import open_backup, restore_backup, take_backup
+from wetware.kv.internal_records import InternalRecords
 from wetware.schema.backup_capnp import Backups
 
 pytestmark = PYTHON_GUESTS
@@ -90,3 +92,24 @@ async def test_secrets_and_suspended_functions_survive_a_restore(tmp_path):
         [state] = [state async for state in node.functions.states()]
         await node.functions.answer(*state.asks, 21)
         assert (await node.functions.wait("f")).value == 42
+
+
+@pytest.mark.slow
+async def test_idempotency_keys_survive_a_restore_but_differ_in_a_new_store(tmp_path):
+    path, where = tmp_path / "backup", {"key": ephemeral_key(), "runtime": RuntimeDirectory(tmp_path / "run")}
+    keys = {}
+    for name in "old", "restored", "new":
+        async with Node(data=tmp_path / name) as node, Cluster(node, **where):
+            backups, jobs = Backups(hook_of(node.guests.store.backups)), await node.jobs("q")
+            if name == "restored":
+                with open_backup(path) as backup:
+                    await restore_backup(backups, backup)
+            else:
+                await jobs.add(["a"])
+                await jobs.use("await pay()", capabilities={"pay": "cluster/pay"})
+            if name == "old":
+                await until(lambda: InternalRecords(node.guests.store.service).get("job-salt"))
+                await take_backup(backups, path)
+            await node.cap_store.set("cluster/pay", idempotency_key)
+            keys[name] = (await jobs.result("a", wait=200)).value
+    assert keys["old"] == keys["restored"] != keys["new"]

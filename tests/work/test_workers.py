@@ -23,7 +23,6 @@ from wetware.work.core import call_keys
 from wetware.work.core.records import AttemptHistory, RecordKey
 from wetware.work.monitor.problems import find_problems
 from wetware.work.node import named_objects
-from wetware.work.node.attempts import MAX_STORED_ATTEMPTS, start_attempt
 
 pytestmark = PYTHON_GUESTS
 
@@ -62,17 +61,15 @@ async def call(client):
     return await (await (await client.reached()).cap_store.get(NAME))()
 
 
-def test_keys_of_a_job_outlast_the_length_of_its_history():
-    runs, keys = AttemptHistory(), set()
-    for number in range(1, 3 * MAX_STORED_ATTEMPTS):
-        runs = start_attempt(runs, number, "node", float(number)).with_first_attempt_of(runs)
-        keys.add(call_keys.CallKeys.of_job(JOB, runs).next_key(NAME, "", b""))
-    assert (len(keys), len(runs.attempts)) == (1, MAX_STORED_ATTEMPTS + 1)
+def test_instance_of_a_job_is_stored_without_a_field_that_older_versions_refuse():
+    runs = AttemptHistory([[1, "node", 1.0, 0.0, ""]], instance="salt/7")
+    assert runs.to_plain().keys() == {"form", "attempts"}
+    assert AttemptHistory.read(runs.content()) == runs
 
 
 def test_keys_stay_distinct_beyond_the_counted_calls(monkeypatch):
     monkeypatch.setattr(call_keys, "MAX_COUNTED_CALLS", 2)
-    keys = call_keys.CallKeys.of_job(JOB, AttemptHistory())
+    keys = call_keys.CallKeys.of_job(JOB, "")
     assert len({keys.next_key(NAME, "", bytes([number % 10])) for number in range(30)}) == 30
     assert len(keys._counts) == 3
 

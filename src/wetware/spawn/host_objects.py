@@ -112,9 +112,9 @@ class Caller(Protocol):
 def idempotency_key() -> str:
     """Return the idempotency key of the call that the running host function is handling.
 
-    A durable function may repeat a call after its node was lost (`docs/guides/functions.md`). The repeated
-    call has the same key, so a host function that records the keys it has handled can skip duplicates. The
-    key is empty for calls that are never repeated.
+    A job's next attempt repeats its calls, and so does a durable function whose node or worker was lost
+    (`docs/guides/workers.md`). A repeated call with equal arguments has the same key, so a host function that
+    records the keys it has handled can skip duplicates. The key is empty for all other callers.
     """
     return _idempotency_key.get()
 

@@ -75,7 +75,7 @@ def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attemp
     found = [
         each
         for each in read_attempt_history(item, version).attempts
-        if isinstance(each, list) and len(each) == 5 and each[0] != 0
+        if isinstance(each, list) and len(each) == 5
     ]
     return tuple(
         Attempt(number, node, start, end or None, error) for number, node, start, end, error in found

@@ -398,21 +398,16 @@ class Jobs(PausableQueue, JobOutputs):
         return int(await self._put_job(key, job, {f"{JOB_PREFIX}{key}": 0, f"{DONE_PREFIX}{key}": 0}, []))
 
     async def _put_job(
-        self,
-        key: str,
-        job: Job,
-        expect: dict[str, int],
-        delete: list[str],
-        retried: AttemptHistory | None = None,
+        self, key: str, job: Job, expect: dict[str, int], delete: list[str], instance: str = ""
     ) -> bool:
         put, blobs = {f"{JOB_PREFIX}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
         if blobs:  # the job's own record is rewritten at each claim, which would release its blobs
             put[f"{ITEM_BLOB}{key}"] = blobs[0].encode()
         with trace_submission(self.name, ATTEMPT_HISTORY_PREFIX, [key]) as links:
-            if retried is not None and retried.attempts:
+            if instance:
                 runs_key = f"{ATTEMPT_HISTORY_PREFIX}{key}"
                 runs = AttemptHistory.read(links[runs_key]) if links else AttemptHistory()
-                links[runs_key] = runs.with_first_attempt_of(retried).content()
+                links[runs_key] = replace(runs, instance=instance).content()
             put, delete = put | links, [each for each in delete if each not in links]
             return bool(
                 await self._send_request(
@@ -490,7 +485,7 @@ class Jobs(PausableQueue, JobOutputs):
                     f"{kind}{key}"
                     for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
                 ]
-                again += await self._put_job(key, job, {item.key: item.version}, gone, before)
+                again += await self._put_job(key, job, {item.key: item.version}, gone, before.instance)
         return again
 
     async def cancel(self, *keys: str) -> int:
@@ -518,9 +513,11 @@ class Jobs(PausableQueue, JobOutputs):
                 for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]
             ]
             before = read_attempt_history(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))
-            runs = AttemptHistory(attempts, job.priority, job.files, group=job.group)
+            runs = AttemptHistory(
+                attempts, job.priority, job.files, group=job.group, instance=before.instance
+            )
             put = {
-                f"{ATTEMPT_HISTORY_PREFIX}{key}": runs.with_first_attempt_of(before).content(),
+                f"{ATTEMPT_HISTORY_PREFIX}{key}": runs.content(),
                 f"{DONE_PREFIX}{key}": pack(
                     Killed(),
                     BlobCid.parse(job.large) if job.large else job.item,

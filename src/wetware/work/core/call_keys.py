@@ -19,7 +19,6 @@ import contextlib
 import struct
 from collections import Counter
 from dataclasses import dataclass
-from hashlib import blake2b
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
@@ -92,11 +91,9 @@ class CallKeys:
                 self._step, self._seconds = found.step, max(found.seconds, interrupted)
 
     @classmethod
-    def of_job(cls, job: RecordKey, runs: AttemptHistory) -> CallKeys:
-        """Return a job's keys. The node and the time of its first attempt distinguish it from namesakes."""
-        first = ascii([attempt[1:3] for attempt in runs.attempts[:1]])
-        instance = blake2b(first.encode(), digest_size=16).hexdigest()
-        return cls(job._replace(key=f"{job.key}/{instance}"), 0, None, 0.0)
+    def of_job(cls, job: RecordKey, instance: str) -> CallKeys:
+        """Return a job's keys. For `instance`, see `AttemptHistory`; the account can write any text there."""
+        return cls(job._replace(key=f"{job.key}/{instance!a:.100}"), 0, None, 0.0)
 
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
         """Count a call, and return its key. `arguments` is a hash."""

@@ -256,10 +256,10 @@ class AttemptHistory(Record):
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
-            A job's first attempt stays in front, because its idempotency keys derive from that. Once `retry`
-            or the length of the list has displaced it, it has the number 0, and is not shown.
         priority, files, group: the job's priority, files and group, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
+        instance: distinguishes a job's idempotency keys from those of its namesakes. It is stored in front
+            of the attempts, where older versions skip it. They would refuse the record for a further field.
     """
 
     attempts: list[Any] = field(default_factory=list)
@@ -267,13 +267,21 @@ class AttemptHistory(Record):
     files: str = ""
     trace: str = ""
     group: str = ""
+    instance: str = ""
 
-    def with_first_attempt_of(self, earlier: AttemptHistory) -> AttemptHistory:
-        """Return this history of a job, starting with the same attempt as its `earlier` one."""
-        first = next(iter(earlier.attempts), None)
-        if not isinstance(first, list) or (self.attempts and self.attempts[0][:3] == first[:3]):
-            return self
-        return replace(self, attempts=[[0, *first[1:]], *self.attempts])
+    def to_plain(self) -> dict[str, object]:
+        """See `Record`."""
+        if self.instance:
+            return Record.to_plain(replace(self, instance="", attempts=[self.instance, *self.attempts]))
+        return Record.to_plain(self)
+
+    @classmethod
+    def read(cls, content: bytes) -> Self:
+        """See `Record`."""
+        runs = super(AttemptHistory, cls).read(content)
+        if runs.attempts and isinstance(runs.attempts[0], str):
+            return replace(runs, instance=runs.attempts[0], attempts=runs.attempts[1:])
+        return runs
 
 
 @dataclass(frozen=True, slots=True)

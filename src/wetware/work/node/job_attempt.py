@@ -10,7 +10,6 @@ from wetware.errors import LimitError, WetwareError
 from wetware.kv.core.transaction import Space
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput, encode_logs, read_logs
-from wetware.work.core.records import AttemptHistory
 from wetware.work.results import MAX_OUTPUT_BYTES
 
 if TYPE_CHECKING:
@@ -34,7 +33,7 @@ class JobAttempt:
         place, version: the key and the version of the job's record.
         number: the number of the attempt.
         waits: the other work that the job waits for.
-        runs: the job's attempt history, which ends with this attempt.
+        instance: see `AttemptHistory`.
         started: the start time in the job's attempt history.
         stop_reason: why the node has stopped the attempt; None if it has not.
         answering: the task that answers requests for the output; None if there was no request.
@@ -42,7 +41,7 @@ class JobAttempt:
 
     def __init__(self, worker: Worker, place: RecordKey, version: int, number: int, waits: JobWaits) -> None:
         self.place, self.version, self.number, self.waits = place, version, number, waits
-        self.runs = AttemptHistory()
+        self.instance = ""
         self.started = 0.0
         self.stop_reason: ExitReason | None = None
         self.answering: asyncio.Task[None] | None = None

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import json
+import secrets
 import sys
 import time
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.base.cpus import usable_cpus
 from wetware.base.job_protocol import JOB_INFO_VARIABLE
@@ -88,6 +89,8 @@ if TYPE_CHECKING:
 
 __all__ = ["JobRunner"]
 
+_SALT_KEY: Final = "job-salt"
+
 
 @dataclass(frozen=True, slots=True)
 class _DamagedJob(Job):
@@ -132,6 +135,7 @@ class JobRunner(TaskRunner[Job]):
         self._attempts: dict[RecordKey, JobAttempt] = {}
         self._slot_use = JobSlots(self, self._slots)
         self._node_is_stopping = False
+        self._salting: asyncio.Task[str] | None = None
 
     @property
     def free_slots(self) -> int:
@@ -203,16 +207,33 @@ class JobRunner(TaskRunner[Job]):
         # Before the first attempt, the record has only the trace link, and what `retry` keeps for the keys.
         if not (task.begun or needs_keys or tracing.is_enabled()):
             return AttemptHistory([], task.priority, task.files, group=task.group)
-        stored = read_stored_attempts(await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX)))
+        found = await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX))
+        stored = read_stored_attempts(found)
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
+        instance = stored.instance
+        if needs_keys and (job := await self.worker.read_record(str(place))) is not None:
+            is_own = found is not None and found.version >= job.created  # or a removed namesake has left it
+            if not (instance and is_own):  # a backup has both parts, even if the job has not yet run
+                instance = f"{await self._load_salt()}/{job.created}"
         return mark_lost_attempts(
-            AttemptHistory(attempts, task.priority, task.files, stored.trace, group=task.group)
+            AttemptHistory(attempts, task.priority, task.files, stored.trace, task.group, instance)
         )
+
+    async def _load_salt(self) -> str:
+        """Return the store's random part of idempotency keys. Revisions alone would repeat in a new store."""
+        while (found := await self.worker.read_record(_SALT_KEY)) is None:
+            await self.worker.write_when_possible({_SALT_KEY: 0}, {_SALT_KEY: secrets.token_bytes(8)})
+        return found.value.hex()
+
+    async def stop(self) -> None:
+        salting, self._salting = self._salting, None
+        if salting is not None:
+            salting.cancel()
+        await super().stop()
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
-        runs = start_attempt(runs, task.begun + 1, self.worker.name, time.time()).with_first_attempt_of(runs)
-        self._runs[place] = runs
+        runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
         claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
 
@@ -241,6 +262,8 @@ class JobRunner(TaskRunner[Job]):
                     uses[place.kind] = QueueConfig.read(value)
             finally:
                 use = self._config_of_queue(place.queue)
+                if self._salting is None and use is not None and use.spec.get("capabilities"):
+                    self._salting = asyncio.create_task(self._load_salt())  # a backup may precede any claim
                 bounds = None if use is None or use.paused else _limits_of(use)
                 self.schedule.set_queue_limits(place.queue, bounds)
                 self.end_postponement(
@@ -272,7 +295,7 @@ class JobRunner(TaskRunner[Job]):
         place, version = attempt.place, attempt.version
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
-        attempt.runs = runs
+        attempt.instance = runs.instance
         attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
@@ -496,7 +519,7 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAt
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
     spec = await resolve_spec(
-        node, use.spec, JobSpec, CallKeys.of_job(place, attempt.runs).next_key, waits=attempt.waits
+        node, use.spec, JobSpec, CallKeys.of_job(place, attempt.instance).next_key, waits=attempt.waits
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}

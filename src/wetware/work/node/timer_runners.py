@@ -18,6 +18,7 @@ from wetware.work.core.records import (
     DONE_PREFIX,
     EXPIRY_PREFIX,
     JOB_PREFIX,
+    AttemptHistory,
     Task,
     check_not_too_new,
 )
@@ -76,7 +77,9 @@ class ScheduleRunner(_TimerRunner[Timetable]):
     def claim(self, place: RecordKey, task: Timetable) -> tuple[dict[str, bytes], list[str]]:
         run_time, job, then = task.fire(time.time())
         added = place._replace(kind=JOB_PREFIX, key=f"{place.key} {run_time}")
-        put = {str(added): job.content()}
+        # Its key has the time, so a run that a restored schedule repeats can keep its idempotency keys.
+        runs = AttemptHistory(instance="scheduled")
+        put = {str(added): job.content(), added.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         try:
             self.worker.quota.admit(place.account, put)
         except LimitError as error:
