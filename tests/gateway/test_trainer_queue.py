@@ -8,6 +8,7 @@ from waiting import until
 
 from wetware.errors import BrokenError, LimitError, NodeStoppingError, OutcomeUnknownError
 from wetware.gateway import run_queue
+from wetware.gateway.e2b.connect import frame
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import Result
 from wetware.tokens.client import TokenClient
@@ -136,6 +137,39 @@ async def test_run_with_effects_gets_507_even_if_no_node_is_left(tmp_path, monke
                 with monkeypatch.context() as outage:
                     status = (await post(http, how)).status_code
                 assert status == (507 if network and how != "refused" else retry), (network, how)
+
+
+@pytest.mark.slow
+async def test_snippet_command_and_mcp_call_that_may_have_run_get_no_status_that_is_retried(
+    gateway, monkeypatch
+):
+    async def run(*_, **__):
+        if errors:
+            raise errors.pop(0)
+        sessions = gateway.server._guard._sessions
+        sessions._end_requests(next(iter(sessions._requests)), BrokenError("the session has ended"))
+        await asyncio.Future()
+
+    errors = [NodeStoppingError(), LimitError("full"), OutcomeUnknownError("lost")]
+    monkeypatch.setattr("wetware.gateway.e2b.code._HEADERS_SECONDS", 200)
+    monkeypatch.setattr("wetware.gateway.mcp_workspace.AccountWorkspace._session", run)
+    for method in "run_with_env", "start_command":
+        monkeypatch.setattr(f"wetware.kept.client.RelayedSandbox.{method}", run)
+    async with gateway.client() as http:
+        box = {"e2b-sandbox-id": (await http.post("/sandboxes", json={})).json()["sandboxID"]}
+        for status in 503, 429, 507, 507:
+            assert (await http.post("/execute", json={"code": ""}, headers=box)).status_code == status
+        box["content-type"] = "application/connect+json"
+        command = frame({"process": {"cmd": "true"}})
+        assert (await http.post("/process.Process/Start", content=command, headers=box)).status_code == 507
+
+        meta = {"protocolVersion": "2026-07-28", "clientCapabilities": {}}
+        params = {"name": "run_python", "arguments": {"source": "1", "session": "a"}}
+        params["_meta"] = {f"io.modelcontextprotocol/{name}": each for name, each in meta.items()}
+        headers = {"accept": "application/json, text/event-stream", "mcp-protocol-version": "2026-07-28"}
+        headers |= {"mcp-method": "tools/call", "mcp-name": "run_python"}
+        call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}
+        assert (await http.post("/mcp", json=call, headers=headers)).status_code == 507
 
 
 async def test_run_that_keeps_starving_gets_504_and_no_verdict(gateway, monkeypatch):

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from wetware.errors import LimitError, NodeStoppingError, WetwareError
+from wetware.kept.placement import NO_MATCHING_NODE
+
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from wetware.gateway.admission import Charge
     from wetware.gateway.settings import Settings
@@ -18,7 +22,7 @@ __all__ = ["SCOPE_KEY", "Caller", "caller_of"]
 SCOPE_KEY: Final = "wetware.caller"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Caller:
     """The authenticated sender of a request.
 
@@ -31,6 +35,7 @@ class Caller:
         charge: counts the bytes that the gateway holds for the request.
         queued_until: until when it may wait for capacity, by `time.monotonic`; 0 if it may not.
         effects: what the route may have changed so far. If the request fails, its error says so.
+        may_have_run: whether code with effects may have run, so that the client must not repeat the request.
     """
 
     credential: Credential
@@ -41,6 +46,19 @@ class Caller:
     charge: Charge
     queued_until: float = 0.0
     effects: list[str] = field(default_factory=list)
+    may_have_run: bool = False
+
+    @contextmanager
+    def running(self, *, has_effects: bool = True) -> Iterator[None]:
+        """Set `may_have_run` before a block that runs code, since the guard can end it at any time."""
+        self.may_have_run = has_effects
+        try:
+            yield
+        except WetwareError as error:
+            is_refused = error.error_code in (NodeStoppingError.error_code, NO_MATCHING_NODE)
+            if is_refused or isinstance(error, LimitError):
+                self.may_have_run = False
+            raise
 
     def access_token(self, sandbox: str) -> str:
         """Return a credential that reaches only this sandbox, and ends with the caller's token."""

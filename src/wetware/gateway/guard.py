@@ -93,8 +93,8 @@ class Guard:
                 log.exception("%s %.200r failed", scope["method"], scope["path"])
                 error = InternalError("the gateway has failed: see its log")
             effects = caller_of(scope).effects if SCOPE_KEY in scope else ()
-            if is_run_request(scope):
-                error = run_error(error, effects, is_queued=bool(queued_until))
+            may_have_run = SCOPE_KEY in scope and caller_of(scope).may_have_run
+            error = run_error(error, may_have_run=may_have_run, is_queued=bool(queued_until))
             response = error_response(error, effects)
             status = response.status_code
             # If a response has begun, the server closes the connection, so that it does not look complete.

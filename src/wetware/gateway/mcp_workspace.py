@@ -71,6 +71,7 @@ class AccountWorkspace:
     """The `Workspace` of one request. Its sessions are kept sandboxes from one template."""
 
     def __init__(self, caller: Caller, template: str, granted: TemplateDescription) -> None:
+        self._caller = caller
         self.resources = _StoredResources(caller)
         self._client, self._template, self._granted = caller.session, template, granted
         self._step_seconds = granted["step_limits"]["deadline"]
@@ -121,6 +122,7 @@ class AccountWorkspace:
         self, session: str, source: str, stdin: str, files: Mapping[str, str | bytes]
     ) -> Step:
         """See `Workspace.run_python`."""
+        self._caller.may_have_run = True
         if session:
             box, _, notice = await self._session(session)
             result = await box.run(source, stdin=stdin, files=files)
@@ -136,6 +138,7 @@ class AccountWorkspace:
 
     async def run_shell(self, session: str, command: str, stdin: str, cwd: str) -> Step:
         """See `Workspace.run_shell`."""
+        self._caller.may_have_run = True
         box, info, notice = await self._session(session)
         installer, refusals = installer_source(self._spec(for_shell=True), command, cwd or "/"), b""
         if installer or info.notice:  # only a snippet gets a notice without failing

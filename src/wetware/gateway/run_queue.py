@@ -8,15 +8,12 @@ import re
 import time
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import LimitError, NodeStoppingError, OutcomeUnknownError, WetwareError
+from wetware.errors import LimitError, OutcomeUnknownError, WetwareError
 from wetware.gateway.errors import HttpError, status_of
-from wetware.kept.placement import NO_MATCHING_NODE
 from wetware.tokens.errors import NotPermittedError
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from starlette.types import Scope
 
     from wetware.gateway.caller import Caller
@@ -27,7 +24,6 @@ __all__ = ["is_run_request", "run_error", "run_when_possible"]
 FIRST_RETRY_SECONDS: Final = 0.05
 MAX_RETRY_SECONDS: Final = 1.0
 MAX_ATTEMPTS: Final = 4
-_MAY_HAVE_RUN: Final = "it may have had effects, so it was not repeated"
 _RUN_PATH: Final = re.compile(r"(/templates/[^/]+)?/run_code")
 """Any other path must keep the lower limit on bodies."""
 
@@ -37,11 +33,13 @@ def is_run_request(scope: Scope) -> bool:
     return bool(scope["method"] == "POST" and _RUN_PATH.fullmatch(scope["path"]))
 
 
-def run_error(error: WetwareError, effects: Sequence[str], *, is_queued: bool) -> WetwareError:
+def run_error(error: WetwareError, *, may_have_run: bool, is_queued: bool) -> WetwareError:
     """Replace a status that means "try again later": by 507 after effects, or else by 504 if it is queued."""
-    if status_of(error) in (429, 503, 504) and (effects or is_queued):
-        return HttpError(507 if effects else 504, str(error))
-    return error
+    if status_of(error) not in (429, 503, 504):
+        return error
+    if may_have_run:
+        return HttpError(507, f"{error}; it may have had effects, so it was not repeated")
+    return HttpError(504, str(error)) if is_queued else error
 
 
 async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
@@ -52,43 +50,36 @@ async def run_when_possible(caller: Caller, **arguments: object) -> RunOutcome:
     until, delay, attempts = caller.queued_until, FIRST_RETRY_SECONDS, 0
     while True:
         try:
-            # First, because no node may be left to ask afterwards, and the guard can end the request.
-            await _note_effects(caller, arguments["template"])
-            run = await _run(caller, arguments)
+            # It asks first, because no node may be left to ask afterwards.
+            with caller.running(has_effects=await _has_effects(caller, arguments["template"])):
+                run = await _run(caller, arguments)
         except LimitError as error:
-            caller.effects.clear()  # it has not begun
             if not until:
                 raise
             problem = str(error)
         except OutcomeUnknownError as error:
-            try:
-                await _note_effects(caller, arguments["template"])  # it may have changed while the run waited
+            try:  # the template may have changed while the run waited
+                caller.may_have_run = caller.may_have_run or await _has_effects(caller, arguments["template"])
             except WetwareError:  # no other node answers
                 raise error from None
             problem = str(error)
-        except WetwareError as error:
-            if error.error_code in (NodeStoppingError.error_code, NO_MATCHING_NODE):
-                caller.effects.clear()
-            raise
         else:
-            caller.effects[:] = [] if run.get("repeatable") else [_MAY_HAVE_RUN]
+            caller.may_have_run = not run.get("repeatable")
             if not run.get("stalled") and run["limit"] != NODE_MEMORY_LIMIT_NAME:
                 return run
             problem = f"the node, and not the code, has failed: the run {run['reason']}"
-        if caller.effects:  # after a 504, the client would repeat the run's effects
-            raise HttpError(507, problem)
         attempts += 1
-        if time.monotonic() + delay > until if until else attempts == MAX_ATTEMPTS:
+        is_last = time.monotonic() + delay > until if until else attempts == MAX_ATTEMPTS
+        if is_last or caller.may_have_run:  # see `run_error`
             raise HttpError(504, problem)
         await asyncio.sleep(delay)
         delay = min(2 * delay, MAX_RETRY_SECONDS)
 
 
-async def _note_effects(caller: Caller, template: object) -> None:
+async def _has_effects(caller: Caller, template: object) -> bool:
     with contextlib.suppress(NotPermittedError):  # a node of 0.2.0 cannot tell
-        if caller.effects or await caller.session.call("is_repeatable", template=template):
-            return
-    caller.effects.append(_MAY_HAVE_RUN)
+        return not await caller.session.call("is_repeatable", template=template)
+    return True
 
 
 async def _run(caller: Caller, arguments: dict[str, object]) -> RunOutcome:

@@ -13,6 +13,7 @@ from pydantic.dataclasses import dataclass
 from starlette.responses import Response
 
 from wetware.errors import WetwareError
+from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Stream, Strings, addressed, parse, unsupported
 from wetware.gateway.e2b.events import Event, Events, error_event, text_event
 from wetware.gateway.errors import HttpError, status_of
@@ -73,7 +74,7 @@ async def _execute(request: Request) -> Response:
 
         keeping = asyncio.create_task(keep_alive())
         try:
-            with addressed(request) as sandbox:
+            with addressed(request) as sandbox, caller_of(request).running():
                 relayed = RelayedSandbox(sandbox, quiet=True)
                 await _run_with_variables(relayed, stream, source, given.env_vars or {})
         except WetwareError as error:

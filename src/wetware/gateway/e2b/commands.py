@@ -187,7 +187,7 @@ async def _close_stdin(sandbox: KeptSandbox, given: _Selection) -> object:
 
 
 _service = Service(router, "process.Process")
-_service.streaming("Start", _Start, _start)
+_service.streaming("Start", _Start, _start, has_effects=True)
 _service.streaming("Connect", _Selection, _connect)
 _service.unary("List", object, _list)
 _service.unary("SendSignal", _Signal, _signal)

@@ -13,6 +13,7 @@ from pydantic import TypeAdapter
 from starlette.responses import Response
 
 from wetware.errors import WetwareError
+from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import Stream, addressed, answer, parse, reporting_losses, unsupported
 from wetware.gateway.errors import HttpError, status_of
 
@@ -71,6 +72,8 @@ class Service:
         method: str,
         kind: type[_T],
         call: Callable[[KeptSandbox, _T, Stream, float | None], Awaitable[None]],
+        *,
+        has_effects: bool = False,
     ) -> None:
         """Add a method that writes frames. Its last argument is the client's timeout in seconds."""
         form = TypeAdapter(kind)
@@ -79,7 +82,7 @@ class Service:
             async def produce(stream: Stream) -> None:
                 end = {}
                 try:
-                    with addressed(request) as sandbox:
+                    with addressed(request) as sandbox, caller_of(request).running(has_effects=has_effects):
                         given = parse(form, _only_message(await _body(request, _STREAM_TYPE)))
                         await call(sandbox, given, stream, _timeout(request))
                 except WetwareError as error:
