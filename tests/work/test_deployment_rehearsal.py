@@ -141,7 +141,7 @@ async def test_deployment_fails_no_work_and_pays_once(
         await until(lambda: names.list("cluster/pay"), lambda entries: not entries)
         await orders.submit(orders.jobs)
         await orders.submit(orders.functions)
-        for command in ("job", "ls", "orders"), ("doctor",):
+        for command in ("job", "ls", "orders"), ("job", "ls"), ("doctor",):
             await until(
                 lambda command=command: asyncio.to_thread(fleet.ww, *command),
                 lambda done: b"'cluster/pay'" in done.stdout,

@@ -238,3 +238,16 @@ async def test_stopping_node_waits_for_a_call_that_passes_through_it(cluster, mo
         if not moves:
             with pytest.raises(BrokenError, match="stopping"):
                 await store.create_handle().look_up(NAME, for_call=True)
+
+
+@pytest.mark.slow
+async def test_job_waits_for_a_worker_despite_a_leash_on_the_capability_store(cluster):
+    cluster.clusters[0].use_policy(
+        cluster.policy(bob='grant = "all"\nleash.capStore = { deny = ["delete"] }')
+    )
+    jobs = await (await cluster.login("bob")).client.jobs("q")
+    await jobs.use("await pay()", **GRANT)
+    await jobs.add(["a"])
+    assert not (await until(lambda: jobs.state("a"), lambda state: NAME in str(state.waiting))).begun
+    async with worker(cluster.client, lambda: "paid"):
+        assert (await jobs.result("a", wait=PATIENCE)).value == "paid"

@@ -333,9 +333,8 @@ class ClusterNames:
                 return
             self._expired.pop(name, None)
             self._records[name] = _NameRecord(version, location, is_leaving="leaving" in words[3:])
-            if (
-                old is not None and old.location == location
-            ):  # a new version would fail its owner's next write
+            # A new version of the entry would fail its owner's next conditional write.
+            if old is not None and old.location == location:
                 self._node.notify_watchers(name)
                 return
             try:

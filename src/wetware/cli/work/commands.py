@@ -99,10 +99,11 @@ def _percent_finished(count: Counter[str]) -> str:
 
 @dataclass(frozen=True, slots=True)
 class QueueList:
-    """The queues of this account, with the number of jobs in each state."""
+    """The queues of this account, with the number of jobs in each state, and a reason why they wait."""
 
     queues: Mapping[str, Counter[str]]
     paused: Sequence[str] = ()
+    reasons: Sequence[tuple[str, str]] = ()
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -121,13 +122,15 @@ class QueueList:
             )
             for name, count in self.queues.items()
         ]
-        return [Table("queues", ("queue", *states, "progress"), rows)]
+        reasons = [Text(f"{name}: {reason}") for name, reason in self.reasons]
+        return [Table("queues", ("queue", *states, "progress"), rows), *reasons]
 
     def to_json(self) -> dict[str, object]:
         """Return the number of jobs by queue and state."""
         return {
             "queues": {name: dict(count) for name, count in self.queues.items()},
             "paused": list(self.paused),
+            **({"waiting": dict(self.reasons)} if self.reasons else {}),
         }
 
 
@@ -236,12 +239,16 @@ def ls(*, queue: str | None, **options: Any) -> Result:
                 await jobs.is_paused(),
             )
         found = {}
+        reasons = []
         for name in await client.queues():
             states = [state.state async for state in (await client.jobs(name)).states()]
             if name == FUNCTIONS_QUEUE:
                 states += [each.state async for each in client.functions.states()]
             found[name] = Counter[str](states)
-        return QueueList(found, [name for name in found if await (await client.jobs(name)).is_paused()])
+            waiting = await (await client.jobs(name)).waiting() if "waiting" in states else []
+            reasons += [(name, each.reason) for each in waiting if each.node and not each.is_routine][:1]
+        paused = [name for name in found if await (await client.jobs(name)).is_paused()]
+        return QueueList(found, paused, reasons)
 
     return list_work(fetch, options, queue=queue)
 

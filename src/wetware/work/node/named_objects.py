@@ -12,8 +12,10 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.client import hook_of
+from wetware.capnp.client import Client, hook_of
+from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.membrane import unwrap_membranes
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, RemoteError, WetwareError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
@@ -111,8 +113,9 @@ class NamedObject(HostObject_Server):
 
 
 def _is_awaited(store: Store, name: str) -> bool:
-    """Return whether a name's worker has gone recently. A leash on the store hides that."""
-    handle = local(store.capability)
+    """Return whether a name's worker has gone recently. A leash still decides each call's lookup."""
+    hook = hook_of(store.capability)
+    handle = local(Client(unwrap_membranes(hook)) if isinstance(hook, Cap) else store.capability)
     absence = handle.seconds_without_provider(name) if isinstance(handle, CapStoreServer) else None
     return absence is not None and absence < MAX_ABSENCE_SECONDS
 
