@@ -24,7 +24,7 @@ from versions import (
     opened,
     ww,
 )
-from waiting import block_until
+from waiting import block_until, until
 
 from wetware import AsyncSandbox, Node
 from wetware.admin.fleet import Fleet
@@ -291,3 +291,34 @@ async def test_worker_refuses_a_node_that_would_never_call_it(tmp_path):
         async with client_of(old, tmp_path) as client:
             with pytest.raises(OutdatedNodesError, match=r"a worker needs wetware 0\.4"):
                 await client.provide("cluster/pay", lambda: None)
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an_upgrade(tmp_path):
+    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+    ww(new_env, "whoami", "--id")
+    (tmp_path / "volume").mkdir()
+    words, dirs = (*LOOPBACK, "--volume", f"v={tmp_path / 'volume'}"), {"/v": "v"}
+    stored = *words, "--data", tmp_path / "node"
+    with NodeProcess(new_env, *stored) as new:
+        async with client_of(new, tmp_path) as client:
+            node = await client.reached()
+            await TokenAdmin(node).set_template(
+                "default", {"accounts": "all", "isolation": "shared", "dirs": dirs}
+            )
+            await client.functions.start("async def f(): await expect('go')", name="f", dirs=dirs)
+            await until(lambda: node.work.get("functions/state/f"))
+            after_upgrade = (await node.sandboxes.create()).id
+            with NodeProcess(old_env, *words) as old:
+                new.event("joined", peer=old.peer)
+                during_upgrade = (await node.sandboxes.create()).id
+        assert new.stop() == 0
+    with NodeProcess(old_env, *stored) as old:
+        async with client_of(old, tmp_path) as client:
+            node = await client.reached()
+            assert (await node.sandboxes[during_upgrade].info()).id == during_upgrade
+            with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
+                await node.sandboxes[after_upgrade].run("1")
+            await client.functions.cancel("f")
+            await until(lambda: client.functions.state("f"), lambda state: "wetware 0.4" in str(state.stays))
+            assert "waiting" in ww(old_env, "function", "ls", "--json")

@@ -1,8 +1,13 @@
 """A durable function resumes only on the directories of its writable volumes."""
 
+import time
+from dataclasses import replace
+
 import pytest
 from volume_nodes import volume_nodes
 from waiting import until
+
+from wetware.work.core.functions import Function
 
 pytestmark = pytest.mark.slow
 
@@ -74,3 +79,16 @@ async def test_older_function_is_bound_or_warned(nodes, is_ambiguous):
     await nodes.functions.wait("one")
     assert (await nodes.records.get("volumes/one") is None) == is_ambiguous
     assert ("on another node." in str((await nodes.functions.details("one")).history)) == is_ambiguous
+
+
+async def test_expired_function_stops_waiting_and_does_not_clean_up_another_directory(nodes, monkeypatch):
+    a = await nodes.start("a")
+    await suspended(nodes)
+    await nodes.start("b")
+    await nodes.stop(a)
+    task = Function.read((await nodes.records.get("function/one")).value)
+    await nodes.records.put("function/one", replace(task, expires=time.time()).content())
+    await says_why(nodes)
+    monkeypatch.setattr("wetware.work.core.functions.MAX_CLEANUP_WAIT_SECONDS", 0)
+    assert "without cleanup" in (await nodes.functions.wait("one")).stderr
+    assert not list(nodes.path.glob("?/log"))

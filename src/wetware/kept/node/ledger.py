@@ -29,7 +29,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 from weakref import WeakValueDictionary
 
-from wetware.base.versions import TooNewError, Version, readable_fields, with_version
+from wetware.base.versions import OutdatedNodesError, TooNewError, Version, readable_fields, with_version
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.kept.node.access import NAMED_MARK
 from wetware.kept.node.timeouts import Timeouts
@@ -158,7 +158,8 @@ class Record(SandboxOptions):
 
     Release 0.2.0 preserves `losses`, but reads and changes only the texts `notice` and `warning` beside them.
     `files_saved` equals `saved` if the last save renewed only the files.
-    `volumes` is its binding (`work/node/volume_bindings.py`), which release 0.3.0 preserves.
+    `volumes` is its binding (`work/node/volume_bindings.py`), which release 0.3.0 preserves but ignores.
+    So `bars_older_nodes` is set once they have left. Before that, it would fail the requests through them.
     """
 
     created: float
@@ -177,12 +178,13 @@ class Record(SandboxOptions):
     expires_at_uptime: float = 0.0
     key: str = ""
     volumes: Mapping[str, str] | None = None
+    bars_older_nodes: bool = False
     later_fields: Mapping[str, object] = field(default_factory=dict)
 
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return None
+        return Version(0, 4) if self.bars_older_nodes else None
 
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}
@@ -399,6 +401,10 @@ class Ledger:
         address = entry.address
         if record.needs and (record.needs != entry.record.needs or not entry.version):
             await self.store.require_version(record.needs, "an option of this sandbox")
+        if record.volumes and not record.bars_older_nodes:
+            with contextlib.suppress(OutdatedNodesError):
+                await self.store.require_version(Version(0, 4), "a binding")
+                record = replace(record, bars_older_nodes=True)
         if record.expires and (record.expires != entry.record.expires or not entry.version):
             uptime = await self.timeouts.uptime_after(record.timeout or 0.0)
             record = replace(record, expires_at_uptime=min(uptime, _MAX_UNIX_TIME))

@@ -133,6 +133,7 @@ BUILT_IN_NAMES: Final = ("approve", "ask", "continue_as_new", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
+MAX_CLEANUP_WAIT_SECONDS: Final = 600.0
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
@@ -383,6 +384,10 @@ class Function(Task):
     def has_expired(self, now: float) -> bool:
         """Return whether its `execution_timeout` has ended."""
         return 0 < self.expires <= now
+
+    def is_overdue(self, now: float) -> bool:
+        """Return whether it has expired so long ago that it no longer waits for a node to run its cleanup."""
+        return self.has_expired(now - MAX_CLEANUP_WAIT_SECONDS)
 
     @classmethod
     def _read_hidden(cls, mark: object) -> Self:

@@ -260,6 +260,8 @@ class AttemptHistory(Record):
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
         instance: distinguishes a job's idempotency keys from those of its namesakes. It is stored in front
             of the attempts, where older versions skip it. They would refuse the record for a further field.
+        is_bound: whether a function is bound to directories, which older nodes would not check. The mark is
+            here because they read this record before a claim, while older clients can do without it.
     """
 
     attempts: list[Any] = field(default_factory=list)
@@ -268,6 +270,12 @@ class AttemptHistory(Record):
     trace: str = ""
     group: str = ""
     instance: str = ""
+    is_bound: bool = False
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 4) if self.is_bound else None
 
     def to_plain(self) -> dict[str, object]:
         """See `Record`."""

@@ -44,6 +44,7 @@ from wetware.work.core.functions import (
     RESULT_RETENTION_SECONDS,
     RUNTIME_VERSION,
     STATE_PREFIX,
+    VOLUMES_PREFIX,
     Function,
     FunctionDefinition,
     FunctionOutcome,
@@ -92,7 +93,7 @@ class FunctionRunner(TaskRunner[Function]):
         bindings: keeps functions with their volumes.
 
     Attributes:
-        session, sessions: as above.
+        session, sessions, bindings: as above.
         staying: the functions that are waiting but cannot be suspended.
         ending: the functions whose results this node is writing.
         stopping: set once the node shuts down, which ends all steps.
@@ -122,7 +123,7 @@ class FunctionRunner(TaskRunner[Function]):
         super().__init__(worker, room or 2 * usable_cpus())
         self.session = session
         self.sessions = sessions
-        self._bindings = bindings
+        self.bindings = bindings
         self._lacking_volumes: set[RecordKey] = set()
         self._function_records: dict[RecordKey, tuple[Function, int]] = {}
         self._messages: defaultdict[RecordKey, set[str]] = defaultdict(set)
@@ -218,6 +219,10 @@ class FunctionRunner(TaskRunner[Function]):
         """Return True if the function was cancelled, or has reached its `execution_timeout`."""
         return self.is_cancelled(place, task) or task.has_expired(time.time())
 
+    def can_end_anywhere(self, place: RecordKey, task: Function) -> bool:
+        """Return True if the function must end, and has no cleanup that is worth waiting for."""
+        return task.is_overdue(time.time()) or (not task.turn and self.must_end(place, task))
+
     def is_cancelled(self, place: RecordKey, task: Function) -> bool:
         """Return True if this instance of the durable function was cancelled."""
         return f"{CANCEL_PREFIX}{task.instance_id}" in self._messages.get(place, ())
@@ -298,9 +303,9 @@ class FunctionRunner(TaskRunner[Function]):
 
     # --- running
     async def check_task(self, place: RecordKey, task: Function) -> None:
-        must_end = self.must_end(place, task)
-        if not task.turn and must_end:  # it has no cleanup, so any node can end it
+        if self.can_end_anywhere(place, task):
             return
+        must_end = self.must_end(place, task)
         self.worker.check_placement(task.where)
         admission = self.worker.admission
         if (
@@ -328,13 +333,14 @@ class FunctionRunner(TaskRunner[Function]):
         )
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
-        claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
-        if self._bindings is not None and (task.turn or not self.must_end(place, task)):
+        if not self.can_end_anywhere(place, task):
             try:
-                claim.put.update(await bind_function(self._bindings, self.worker, place, task))
+                claim.put.update(await bind_function(self.bindings, self.worker, place, task))
             except WetwareError:
                 self._lacking_volumes.add(place)
                 raise
+        runs = replace(runs, is_bound=place.sibling(VOLUMES_PREFIX) in claim.put)
+        claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
         return claim
 
     def as_claimed(self, task: Function) -> Function:

@@ -34,7 +34,7 @@ from wetware.work.core.functions import (
     Function,
     PendingWaitsReport,
 )
-from wetware.work.core.waiting import StartError, classify_start_error
+from wetware.work.core.waiting import RunsElsewhereError, StartError, classify_start_error
 from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
@@ -44,6 +44,7 @@ from wetware.work.node.attempts import (
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.function_step_records import StepRecords
 from wetware.work.node.function_tracebacks import with_user_frames
+from wetware.work.node.function_volumes import bind_function
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.verified_answers import read_verified_answer
 from wetware.work.results import MAX_OUTPUT_BYTES
@@ -132,6 +133,8 @@ class FunctionExecutionStep(StepRecords):
         """Return the account's session and the arguments of the function's interpreter."""
         place, runner = self._place, self._runner
         self._worker.check_placement(self._definition.where)
+        if self._must_end():  # its claim may have skipped this check
+            await bind_function(runner.bindings, self._worker, place, self._task)
         node = runner.session(place.account)
         left_out = NEW_SESSION_ARGUMENTS if self._state.cid else ()
         given = {name: what for name, what in self._definition.spec.items() if name not in left_out}
@@ -157,7 +160,7 @@ class FunctionExecutionStep(StepRecords):
 
         Resuming could run the function's code even though this node has not claimed the function.
         """
-        if self._must_end() and not self._task.turn:  # which needs no process
+        if self._runner.can_end_anywhere(self._place, self._task):  # which needs no process
             return
         node, spec = await self._resolve_session_and_spec()
         if self._state.cid:
@@ -398,7 +401,8 @@ class FunctionExecutionStep(StepRecords):
     async def handle_start_error(self, error: Exception) -> None:
         """Give up the claim on the function so that another node can run it, and record the start error."""
         is_invalid = classify_start_error(error) is StartError.INVALID
-        if self._must_end() and (is_invalid or not self._task.turn):  # otherwise its cleanup can run later
+        may_skip_cleanup = is_invalid or self._runner.can_end_anywhere(self._place, self._task)
+        if self._must_end() and may_skip_cleanup and not isinstance(error, RunsElsewhereError):
             if self._task.turn:
                 self._note(f"the function was stopped without cleanup, since it could not resume: {error}")
             await self.end(Killed())

@@ -31,7 +31,7 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 async def bind_function(
-    bindings: VolumeBindings, worker: Worker, place: RecordKey, task: Function
+    bindings: VolumeBindings | None, worker: Worker, place: RecordKey, task: Function
 ) -> dict[str, bytes]:
     """Return the records to write with a function's claim. Raises like `VolumeBindings.bind`."""
 
@@ -42,7 +42,7 @@ async def bind_function(
     names: list[str] = []
     with ignoring_damage():  # its step reports that
         names = writable_volumes(FunctionDefinition.read(await read(DEFINITION_PREFIX)).spec)
-    if not names:
+    if bindings is None or not names:
         return {}
     history = History.of(await read(HISTORY_PREFIX), started=task.started)
     # A new function must not inherit the record that an older client has left when it removed a namesake.
