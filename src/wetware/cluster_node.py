@@ -588,6 +588,9 @@ class Cluster:
         if isinstance(event, Joined | Updated) and event.peer != self.me:  # a restart can change its version
             self._update_relay(event.peer)
             self._disconnect_if_outdated(event.peer)
+            record = self.membership.core.table.get(event.peer)
+            if record is not None and self._running_components.cluster_peers.is_accepted(event.peer):
+                self._identities.remember(record.beat)
         elif isinstance(event, Left):
             self._running_components.relays.on_peer_left(event.peer)
         if isinstance(event, Superseded):

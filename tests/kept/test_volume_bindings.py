@@ -1,12 +1,14 @@
 """Sandboxes, forks and named sessions resume only on the directories of their writable volumes."""
 
 import errno
+import os
 import shutil
 from dataclasses import replace
 
 import pytest
 from kept_cluster import new_sandbox
 from volume_nodes import TEMPLATE, volume_nodes
+from waiting import until
 
 from wetware.base.versions import Version
 from wetware.errors import LocalError, WetwareError
@@ -59,6 +61,19 @@ def test_identity_follows_a_directory_but_not_its_copy(tmp_path, monkeypatch, ha
     assert identity("moved") == first
     assert identity("copy") not in ("", first)
     assert not identity("a")
+
+
+def test_identity_on_a_file_system_with_unstable_inodes_follows_the_path_within_it(tmp_path, monkeypatch):
+    device = f"{os.major(tmp_path.stat().st_dev)}:{os.minor(tmp_path.stat().st_dev)}"
+    mounts = (f"1 1 {device} / {tmp_path}/{each} rw - fuse.sshfs nas:/ rw\n" for each in ("a", r"b\040c"))
+    (tmp_path / "mounts").write_text("".join(mounts))
+    monkeypatch.setattr("wetware.services.volume_identity._MOUNTS", tmp_path / "mounts")
+    monkeypatch.setattr("os.getxattr", lambda *_: b"mark")
+    volumes = VolumeIdentities()
+    for name in "a/data", "b c/data", "a/copy":
+        volumes.roots[name] = tmp_path / name
+        volumes.roots[name].mkdir(parents=True)
+    assert volumes.read("a/data") == volumes.read("b c/data") != volumes.read("a/copy")
 
 
 @pytest.mark.parametrize("volumes", [[], "a", {"data": 1}, {"data": "../x"}])
@@ -152,3 +167,18 @@ async def test_named_session_is_refused_on_another_directory_and_an_older_one_is
     assert await use(a) == ("xx", [])
     await forget_bindings(a)
     assert await use(b) == ("x", [True])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_replica", [False, True], ids=["seen", "replica"])
+async def test_older_sandbox_is_not_bound_while_its_node_may_be_down(nodes, is_replica):
+    b, a = await nodes.start("b"), await nodes.start("a", is_replica=is_replica)
+    sandbox = await asleep_on(a)
+    await forget_bindings(a)
+    if is_replica:
+        await until(b.remote.store.capability.status, lambda status: "learner" in [each.role for each in status.nodes])
+    await nodes.stop(a)
+    if is_replica:
+        b.cluster._identities.seen.clear()  # as after a restart
+    assert await append(b, sandbox) == ("x", [True])
+    assert await append(await nodes.start("a"), sandbox) == ("xx", [True])

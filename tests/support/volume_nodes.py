@@ -19,9 +19,9 @@ class VolumeNodes:
     def __init__(self, path, stack):
         self.path, self.stack, self.key, self.running, self.count = path, stack, ephemeral_key(), [], 0
 
-    async def start(self, folder=None, **options):
+    async def start(self, folder=None, *, is_replica=False, **options):
         stack = await self.stack.enter_async_context(contextlib.AsyncExitStack())
-        data = None if self.count else self.path / "store"
+        data = self.path / f"store{self.count}" if is_replica or not self.count else None
         self.count += 1
         node = Node(runners=1, data=data, blob_dir=self.path / f"blobs{self.count}")
         await stack.enter_async_context(node)
@@ -36,7 +36,7 @@ class VolumeNodes:
         found.remote, found.identity = await client.reached(), cluster._identities.read("data")
         self.running.append(found)
         await self._agree()
-        if data:
+        if self.count == 1:
             self.admin = TokenAdmin(node.features.tokens.admin())
             await self.admin.set_template("default", TEMPLATE)
         return found

@@ -45,6 +45,12 @@ class InternalRecords(Store):
         """Return a handle for the same records, whose writes use `space`."""
         return InternalRecords(self._service, space)
 
+    async def has_absent_member(self) -> bool:
+        """Return whether a node with a replica is unreachable. This sends a request to every node."""
+        operations = self._service.operations
+        rows = [] if operations is None else (await operations.status())["nodes"]
+        return any(row.get("member") and not row["reachable"] for row in rows)
+
     async def get_all(self, keys: Iterable[str]) -> list[Item]:
         """Return the items for the given keys, omitting missing keys."""
         found, _ = await self._engine().get([RESERVED_PREFIX + key for key in keys])

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.host.extension import ClusterContext
-    from wetware.kv.client import Store
+    from wetware.kv.internal_records import InternalRecords
     from wetware.pool.core.placement import Candidate
 
 __all__ = ["VolumeBindings", "VolumeElsewhereError", "is_binding", "unbound_warning", "writable_volumes"]
@@ -75,7 +75,7 @@ def unbound_warning(names: Sequence[str]) -> str:
 class VolumeBindings:
     """Makes and checks bindings on one node. `store` has the cluster's internal records."""
 
-    def __init__(self, cluster: ClusterContext, store: Store) -> None:
+    def __init__(self, cluster: ClusterContext, store: InternalRecords) -> None:
         self._cluster = cluster
         self._store = store
 
@@ -109,9 +109,15 @@ class VolumeBindings:
         nodes = {me: {name: self._cluster.volumes.read(name) for name in names}}
         nodes |= {each.peer: {name: each.value(meta_key(name)) for name in names} for each in beats}
         if bound is None:
-            choices = {tuple(each.items()) for each in nodes.values() if all(each.values())}
-            # An older node does not say which volumes it has.
-            if len(choices) != 1 or any(version_of(b.meta, b.reach.value) < Version(0, 4) for b in beats):
+            # Its directory may be on a node that is down. An older node does not say which volumes it has.
+            beats += [each for each in self._cluster.volumes.seen.values() if may_run(candidate_of(each))]
+            offers = [nodes[me], *({name: each.value(meta_key(name)) for name in names} for each in beats)]
+            choices = {tuple(each.items()) for each in offers if all(each.values())}
+            if (
+                len(choices) != 1
+                or any(version_of(each.meta, each.reach.value) < Version(0, 4) for each in beats)
+                or await self._store.has_absent_member()
+            ):
                 return None
             bound = dict(choices.pop())
         wanted = {name: await self._successor_of(bound[name]) for name in names if name in bound}
