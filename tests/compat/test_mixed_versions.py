@@ -309,7 +309,7 @@ async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an
             await client.functions.start("async def f(): await expect('go')", name="f", dirs=dirs)
             await until(lambda: node.work.get("functions/state/f"))
             after_upgrade = (await node.sandboxes.create()).id
-            with NodeProcess(old_env, *words) as old:
+            with NodeProcess(old_env, *LOOPBACK) as old:
                 new.event("joined", peer=old.peer)
                 during_upgrade = (await node.sandboxes.create()).id
         assert new.stop() == 0

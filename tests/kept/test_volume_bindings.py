@@ -176,7 +176,8 @@ async def test_older_sandbox_is_not_bound_while_its_node_may_be_down(nodes, is_r
     sandbox = await asleep_on(a)
     await forget_bindings(a)
     if is_replica:
-        await until(b.remote.store.capability.status, lambda status: "learner" in [each.role for each in status.nodes])
+        status = b.node.guests.store.service.operations.status
+        await until(status, lambda found: {"learner", "voter"} & {each["role"] for each in found["nodes"]})
     await nodes.stop(a)
     if is_replica:
         b.cluster._identities.seen.clear()  # as after a restart

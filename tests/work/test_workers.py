@@ -242,9 +242,7 @@ async def test_stopping_node_waits_for_a_call_that_passes_through_it(cluster, mo
 
 @pytest.mark.slow
 async def test_job_waits_for_a_worker_despite_a_leash_on_the_capability_store(cluster):
-    cluster.clusters[0].use_policy(
-        cluster.policy(bob='grant = "all"\nleash.capStore = { deny = ["delete"] }')
-    )
+    cluster.clusters[0].use_policy(cluster.policy(bob='grant = "all"\nleash.capStore = { only = ["get"] }'))
     jobs = await (await cluster.login("bob")).client.jobs("q")
     await jobs.use("await pay()", **GRANT)
     await jobs.add(["a"])
