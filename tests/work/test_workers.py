@@ -12,6 +12,8 @@ from tenant_cluster import TenantCluster
 from waiting import until
 
 import wetware
+from wetware.base import plain_data
+from wetware.base.steps import finish
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
 from wetware.cli.stop import stop as stop_command
 from wetware.client.routing import STOP_WAIT_SECONDS
@@ -67,6 +69,13 @@ def test_instance_of_a_job_is_stored_without_a_field_that_older_versions_refuse(
     assert AttemptHistory.read(runs.content()) == runs
 
 
+def test_hash_of_arguments_ignores_only_the_order_of_mappings():
+    values = [{"a": 1, "b": 2}, {"b": 2, "a": 1}, {"a": 2, "b": 1}, {0: 1, 1: 2}, {1: 2, 0: 1}]
+    values += [[1, 2], [2, 1], [[1, 2]], [], {}, "1", 1, b"1"]
+    hashes = [finish(named_objects._hashing_arguments(plain_data.encode([each]))) for each in values]
+    assert list(map(hashes.index, hashes)) == list(map(values.index, values))
+
+
 def test_keys_stay_distinct_beyond_the_counted_calls(monkeypatch):
     monkeypatch.setattr(call_keys, "MAX_COUNTED_CALLS", 2)
     keys = call_keys.CallKeys.of_job(JOB, "")
@@ -104,8 +113,9 @@ async def test_keys_are_equal_in_attempts_and_retries_and_differ_otherwise(clust
         assert keys[-4:-2] == keys[-2:]
         return keys[-2:]
 
-    async with worker(cluster.client, lambda: keys.append(wetware.idempotency_key())):
-        await jobs.use("await pay(); await pay(); 1 / 0", max_attempts=2, backoff=0.01, **GRANT)
+    async with worker(cluster.client, lambda *_: keys.append(wetware.idempotency_key())):
+        source = "import random\nfor _ in 1, 2: await pay(dict.fromkeys(random.sample(range(9), 9)))\n1 / 0"
+        await jobs.use(source, max_attempts=2, backoff=0.01, **GRANT)
         await jobs.add(["a"])
         first = await keys_of("a")
         await jobs.pause()

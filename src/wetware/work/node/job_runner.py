@@ -518,8 +518,9 @@ async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
 async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
+    next_key = CallKeys.of_job(place, attempt.instance).next_key
     spec = await resolve_spec(
-        node, use.spec, JobSpec, CallKeys.of_job(place, attempt.instance).next_key, waits=attempt.waits
+        node, use.spec, JobSpec, next_key, waits=attempt.waits, job_account=place.account
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}

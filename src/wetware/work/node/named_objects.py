@@ -8,10 +8,13 @@ the same idempotency key as before.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base import plain_data
+from wetware.base.plain_steps import decoding
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.exceptions import FailedError
@@ -23,11 +26,13 @@ from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.server import CapStoreServer
 from wetware.services.capstore.shared_names import WORKER_STOPPING
 from wetware.services.capstore.store import store_of
+from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES
 from wetware.work.core.waiting import WaitingError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from wetware.base.steps import Steps
     from wetware.schema.core_capnp import Session
     from wetware.services.capstore.store import Store
 
@@ -52,9 +57,11 @@ class NamedObject(HostObject_Server):
         timeout: how long a call waits for a provider, in seconds; None for the default.
         repeats: whether a call is sent again, with the same key, if its provider is lost. By default, such a
             call also waits for a worker that has gone.
+        job_account: if it serves a job, the account in whose turns it hashes arguments by their values. A
+            function's are hashed as they were sent, because an older node may have made the first call.
     """
 
-    __slots__ = ("_make_idempotency_key", "_name", "_repeats", "_store", "_timeout")
+    __slots__ = ("_job_account", "_make_idempotency_key", "_name", "_repeats", "_store", "_timeout")
 
     def __init__(
         self,
@@ -64,15 +71,20 @@ class NamedObject(HostObject_Server):
         timeout: float | None,
         *,
         repeats: bool = False,
+        job_account: str = "",
     ) -> None:
+        self._job_account = job_account
         self._timeout, self._repeats = timeout, repeats
         self._store = store
         self._name = name
         self._make_idempotency_key = number
 
     async def call(self, *, context: Any, **params: Any) -> Any:
-        params["arguments"] = bytes(params["arguments"])
-        digest = blake2b(params["arguments"], digest_size=16).digest()
+        sent = params["arguments"] = bytes(params["arguments"])
+        digest = blake2b(sent, digest_size=16).digest()
+        if self._job_account and len(sent) <= MAX_ARGUMENT_BYTES:
+            with suppress(WetwareError, ValueError, RecursionError):  # the worker reports invalid arguments
+                digest = await in_steps(_hashing_arguments(sent), len(sent), None, self._job_account)
         params["number"] = self._make_idempotency_key(params["method"], digest)
         loop = asyncio.get_running_loop()
         since = loop.time()
@@ -110,6 +122,21 @@ class NamedObject(HostObject_Server):
         if is_lost(found):  # the failure of a call would not show that it has not run
             raise BrokenError("its provider is gone")
         return HostObject(hook_of(found))
+
+
+def _hashing_arguments(sent: bytes) -> Steps[bytes]:
+    """Hash encoded arguments, regardless of the order of keywords and of a mapping's items."""
+
+    def hashing(value: object) -> Steps[bytes]:
+        yield 1
+        if not isinstance(value, dict | list | tuple):
+            return blake2b(plain_data.encode(value, large_numbers=True)).digest()
+        total = 0  # a sum, because sorting could not be divided into steps
+        for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            total += int.from_bytes(blake2b((yield from hashing(key)) + (yield from hashing(item))).digest())
+        return blake2b(b"%d:%x" % (isinstance(value, dict), total)).digest()
+
+    return (yield from hashing((yield from decoding(sent))))
 
 
 def _is_awaited(store: Store, name: str) -> bool:

@@ -143,13 +143,14 @@ async def resolve_spec(
     *,
     waits: JobWaits | None = None,
     repeats: bool = False,
+    job_account: str = "",
 ) -> dict[str, Any]:
     """Convert stored arguments to spawn arguments, replacing names with this node's resources.
 
     `declared` is the `TypedDict` with the arguments that this kind of work may have.
     `number` is a function that returns a call's idempotency key, given the object's name and the call details
     that `NamedObject` passes. `waits` is notified if the program waits for other work.
-    `repeats` is for work whose calls run at least once; see `NamedObject`.
+    `repeats` is for work whose calls run at least once. For it and `job_account`, see `NamedObject`.
     Raises `WetwareError` if the account lacks a named resource.
     """
     found = read_stored_spec(spec, declared)
@@ -158,7 +159,9 @@ async def resolve_spec(
     label_with_grants(found, [found.get(name) for name in _STORED_GRANTS])  # while they still have names
     timeout = found.pop("patience", None)
     held: dict[str, Any] = {
-        variable: NamedObject(node.cap_store, name, partial(number, name), timeout, repeats=repeats)
+        variable: NamedObject(
+            node.cap_store, name, partial(number, name), timeout, repeats=repeats, job_account=job_account
+        )
         for variable, name in (found.pop("capabilities", None) or {}).items()
     }
     if grants := found.pop("grants", None):
