@@ -4,6 +4,7 @@ import errno
 import os
 import shutil
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 from kept_cluster import new_sandbox
@@ -183,3 +184,14 @@ async def test_older_sandbox_is_not_bound_while_its_node_may_be_down(nodes, is_r
         b.cluster._identities.seen.clear()  # as after a restart
     assert await append(b, sandbox) == ("x", [True])
     assert await append(await nodes.start("a"), sandbox) == ("xx", [True])
+
+
+@pytest.mark.slow
+async def test_request_does_not_wait_for_a_lease_if_the_node_of_its_volume_is_silent(nodes, monkeypatch):
+    b, a = await nodes.start("b"), await nodes.start("a")
+    sandbox = await asleep_on(a)
+    monkeypatch.setattr("wetware.kept.node.keeper._VOLUME_WAIT_SECONDS", 0)
+    monkeypatch.setattr(b.node.features.kept.keeper(), "_reach", reach := AsyncMock(side_effect=TimeoutError))
+    with pytest.raises(WetwareError, match="volume 'data'"):
+        await append(b, sandbox)
+    assert reach.call_count == 1

@@ -92,3 +92,11 @@ async def test_expired_function_stops_waiting_and_does_not_clean_up_another_dire
     monkeypatch.setattr("wetware.work.core.functions.MAX_CLEANUP_WAIT_SECONDS", 0)
     assert "without cleanup" in (await nodes.functions.wait("one")).stderr
     assert not list(nodes.path.glob("?/log"))
+
+
+async def test_node_without_the_volume_withdraws_its_reason_once_another_runs_the_function(nodes):
+    await nodes.start()
+    await nodes.functions.start(SOURCE, name="one", dirs={"/data": "data"})
+    await until(lambda: nodes.functions.state("one"), lambda state: "no volume" in str(state.stays))
+    await nodes.start("a")
+    await until(lambda: nodes.functions.state("one"), lambda state: state.until and not state.stays)

@@ -142,6 +142,9 @@ async def test_workers_of_one_account_share_a_name_until_it_is_set(cluster):
             await bob.provide(NAME, lambda: "bob")
         with pytest.raises(LocalError, match=NAME):
             await ada.provide("pay", lambda: "local")
+        for name in "cluster/", f"{NAME}#worker-1", NAME + "x" * 230:
+            with pytest.raises(LocalError, match="invalid name"):
+                await ada.provide(name, lambda: None)
         assert {await call(ada) for _ in range(20)} == {"a"}
         await (await ada.reached()).cap_store.set(NAME, lambda: "set")
         assert {await call(ada) for _ in range(20)} == {"set"}
@@ -259,3 +262,12 @@ async def test_job_waits_for_a_worker_despite_a_leash_on_the_capability_store(cl
     assert not (await until(lambda: jobs.state("a"), lambda state: NAME in str(state.waiting))).begun
     async with worker(cluster.client, lambda: "paid"):
         assert (await jobs.result("a", wait=PATIENCE)).value == "paid"
+
+
+@pytest.mark.slow
+async def test_running_worker_names_an_old_node_that_has_joined(cluster, monkeypatch, caplog):
+    monkeypatch.setattr("wetware.client.worker.CHECKS_PER_LISTING", 1)
+    async with worker(cluster.client, lambda: "paid"):
+        monkeypatch.setattr("wetware.client.worker.version_of", lambda *_: (0, 3))
+        await until(lambda: f"upgrade {cluster.client.node}" in caplog.text)
+        assert await call(cluster.client) == "paid"

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import secrets
 import signal
@@ -27,8 +28,10 @@ from wetware.capnp.runtime import Server
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import version_of
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
+from wetware.services.capstore.core.table import MAX_NAME_BYTES
 from wetware.services.capstore.shared_names import (
     LOOKUP_TO_CALL_SECONDS,
+    WORKER_INFIX,
     WORKER_STOPPING,
     is_shared,
     worker_prefix,
@@ -47,6 +50,7 @@ if TYPE_CHECKING:
 __all__ = ["NamedWorker", "stop_event"]
 
 CHECK_INTERVAL_SECONDS: Final = 1.0
+CHECKS_PER_LISTING: Final = 10
 POLL_INTERVAL_SECONDS: Final = 0.1
 WITHDRAW_TIMEOUT_SECONDS: Final = 3.0
 _DEFAULT_HANDLERS: Final[dict[int, signal.Handlers | Callable[[int, FrameType | None], object]]] = {
@@ -97,6 +101,8 @@ class NamedWorker:
         self._client = client
         self._name = name
         self._entry = worker_prefix(name, account) + secrets.token_hex(4)
+        if name.endswith("/") or WORKER_INFIX in name or len(self._entry.encode()) > MAX_NAME_BYTES:
+            raise LocalError(f"invalid name {name!r:.60} for a worker: use a short one, like 'cluster/shop'")
         self._calls = Membrane(self._refuse_while_stopping)
         self._capability = self._calls.wrap(target)
         self._home: RemoteNode | None = None  # the last node that has accepted the entry
@@ -129,15 +135,17 @@ class NamedWorker:
 
     async def _stay_registered(self) -> None:
         logged = ""
-        while True:
+        for check in itertools.count(1):
             try:
                 await self._register()
+                if logged or check % CHECKS_PER_LISTING == 0:  # an old node that joins fails its jobs' calls
+                    await self._list_peers()
                 logged = ""
             except WetwareError as error:
                 if self._home is None and not isinstance(error, BrokenError):
                     raise
                 if str(error) != logged:
-                    _log.warning("cannot register the worker of %r; will retry: %s", self._name, error)
+                    _log.warning("the worker of %r may miss calls, and will retry: %s", self._name, error)
                 logged = str(error)
             await asyncio.sleep(CHECK_INTERVAL_SECONDS)
 

@@ -51,6 +51,7 @@ __all__ = ["Keeper"]
 HOLDER_WAIT_SECONDS: Final = 30.0
 """How long a request waits for an unreachable holder to answer, or to lose its lease."""
 _REACH_SECONDS: Final = 2.0
+_VOLUME_WAIT_SECONDS: Final = 5.0
 _POLL_SECONDS: Final = 0.2
 _EXPIRY_TASKS: Final = 4
 _BACKUP_TASKS_PER_ACCOUNT: Final = 4
@@ -139,6 +140,8 @@ class Keeper:
                 # If this node is the holder but has no process, it has restarted, or could not release it.
                 if entry.holder in ("", self.ledger.me) and box is None and (wake or fork):
                     entry = await self._with_volumes(entry)
+                    if entry.holder not in ("", self.ledger.me):  # there is no lease whose end could help
+                        deadline = min(deadline, time.monotonic() + _VOLUME_WAIT_SECONDS)
                 if entry.holder in ("", self.ledger.me):
                     found: AwakeSandbox | Entry | None = self.awake.get(address) or entry
                     if wake and found is entry:

@@ -124,7 +124,6 @@ class FunctionRunner(TaskRunner[Function]):
         self.session = session
         self.sessions = sessions
         self.bindings = bindings
-        self._lacking_volumes: set[RecordKey] = set()
         self._function_records: dict[RecordKey, tuple[Function, int]] = {}
         self._messages: defaultdict[RecordKey, set[str]] = defaultdict(set)
         self._states: dict[RecordKey, str] = {}
@@ -268,29 +267,19 @@ class FunctionRunner(TaskRunner[Function]):
     def on_task(self, place: RecordKey, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._function_records)
         before, _ = self._function_records.pop(place, (None, 0))
-        if place in self._lacking_volumes and (task is None or task.holder):  # the reason is out of date
-            self._lacking_volumes.remove(place)
-            self.end_postponement(place)
         if task is None or (before is not None and before.instance_id != task.instance_id):
             self.end_postponement(place)
             for (each, _), execution in self.running.items():
                 if each == place and place not in self.ending:  # a client has removed or restarted it
                     execution.cancel()
         if task is not None:
-            if task.holder not in (0, self.worker.mine):
-                self._forget_missing_node(place, task)
+            if task.holder not in (0, self.worker.mine) or (before is not None and before.turn != task.turn):
+                self.end_refusal(place)
             self._function_records[place] = task, version
             self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_STEP))
         super().on_task(place, task, version)
         if task is not None:
             self._wake_if_answered_or_cancelled(place)
-
-    def _forget_missing_node(self, place: RecordKey, task: Function) -> None:
-        """Withdraw any report that no node matches a function, which another node has now claimed."""
-        try:
-            self.worker.check_placement(task.where)
-        except WetwareError:
-            self.end_postponement(place)
 
     def _wake_if_answered_or_cancelled(self, place: RecordKey) -> None:
         """Schedule a suspended function now if it was answered or cancelled, or else for its timeout."""
@@ -334,11 +323,7 @@ class FunctionRunner(TaskRunner[Function]):
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
         if not self.can_end_anywhere(place, task):
-            try:
-                claim.put.update(await bind_function(self.bindings, self.worker, place, task))
-            except WetwareError:
-                self._lacking_volumes.add(place)
-                raise
+            claim.put.update(await bind_function(self.bindings, self.worker, place, task))
         runs = replace(runs, is_bound=place.sibling(VOLUMES_PREFIX) in claim.put)
         claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
         return claim

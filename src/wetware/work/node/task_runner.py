@@ -223,6 +223,11 @@ class TaskRunner(ABC, Generic[T]):
             self.schedule.resume(target, time.time())
             self.wakeup.set()
 
+    def end_refusal(self, place: RecordKey) -> None:
+        """Withdraw the reason for not claiming a task that runs elsewhere. Failed starts keep their delay."""
+        if place in self._holds and self._holds[place].probe is None:
+            self.end_postponement(place)
+
     def on_task_started(self, place: RecordKey) -> None:
         """Record that a task has started, so that neither it nor its queue is reported as waiting."""
         self.end_postponement(place)
