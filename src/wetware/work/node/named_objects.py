@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
+from wetware.base.steps import in_steps
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.exceptions import FailedError
