@@ -121,6 +121,21 @@ async def test_template_with_a_network_runs_only_on_nodes_with_the_hosts_of_the_
     assert world.awake() == [1, 2, 2, 1, 1]
 
 
+@pytest.mark.parametrize("world", [{"http": ["localhost:81"]}], indirect=True)
+async def test_hosts_of_the_home_are_still_required_while_it_stops(world):
+    await world.add_node(http=["localhost:83"])
+    await until(lambda: len(world.client.members) == 3)
+    await world.admin.set_template("online", {**SHARED, "network": True})
+    await create(world.http, "online")
+    await world.nodes[1].features.kept.finish_work(0)
+    refused = await world.http.post("/templates/online/run_code", json={"code": "", "language": "python"})
+    assert (refused.status_code, "template's hosts" in refused.text) == (503, True)
+    await world.add_node(http=["localhost:81"])
+    await until(lambda: len(world.client.members) == 4)
+    await create(world.http, "online")
+    assert world.awake()[2:] == [0, 1]
+
+
 async def test_template_with_a_volume_stays_unless_it_says_where(world):
     mounted, read = {**SHARED, "dirs": {"/v": "own"}}, "print(open('/v/number').read(), end='')"
     await world.admin.set_template("stays", mounted)

@@ -17,13 +17,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, Protocol, TypeVar
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
-from wetware.kept.placement import CANNOT_WAKE, NO_MATCHING_NODE, UNSUITABLE_NODE
+from wetware.kept.placement import CANNOT_WAKE, HOST_PREFIX, NO_MATCHING_NODE, UNSUITABLE_NODE
 from wetware.pool.core.placement import Candidate, least_loaded, matching
 from wetware.schema.kept_capnp import Sandboxes_OfferResults
 
@@ -91,6 +92,9 @@ class Router:
 
     def __init__(self, client: FailoverClient) -> None:
         self._client = client
+        self._first_node = ""  # the one that was connected at the first request
+        self._first_missing_since = math.inf
+        self._hosts: _Recent[Work, set[str]] = _Recent()
         self._in_progress: Counter[str] = Counter()
         self._avoided: _Recent[str, bool] = _Recent()
         self._responsive: _Recent[str, bool] = _Recent()
@@ -134,7 +138,11 @@ class Router:
         while True:
             if self._client.connection.is_closed:
                 await self._client.reached()
+            self._first_node = self._first_node or str(self._client.node)
+            hosts = await self._required_hosts(reach, work) if work and not work.sandbox else None
             peer, session = await self._choose(reach, work, tried), None
+            if work and hosts and self._first_node not in (peer, self._home(tried)):
+                peer = await self._with_hosts(reach, work, hosts, [peer, *self._serving(tried)])
             self._in_progress[peer] += 1  # before any await, or a burst would go to one node
             try:
                 reply = await request(session := await reach(peer), peer)
@@ -179,6 +187,32 @@ class Router:
             )
         return error.error_code == UNSUITABLE_NODE and not is_last
 
+    async def _required_hosts(
+        self, reach: Callable[[str], Awaitable[NodeAccess]], work: Work
+    ) -> set[str] | None:
+        """Return a template's hosts on the first node. Otherwise a restart of that would change results."""
+        nodes, now = self._serving(set()), time.monotonic()
+        self._first_missing_since = (
+            math.inf if self._first_node in nodes else min(self._first_missing_since, now)
+        )
+        if self._first_node in nodes and len(nodes) > 1:
+            offer = await self._offer(reach, self._first_node, work)
+            if offer is not None:
+                software = () if offer.refusal or offer.stays else offer.software
+                self._hosts.put(work, {each for each in software if each.startswith(HOST_PREFIX)})
+        is_gone = now > self._first_missing_since + STOP_WAIT_SECONDS + _RESTART_SECONDS
+        return None if is_gone else self._hosts.get(work, math.inf)
+
+    async def _with_hosts(
+        self, reach: Callable[[str], Awaitable[NodeAccess]], work: Work, hosts: set[str], peers: list[str]
+    ) -> str:
+        for peer in peers:
+            offer = await self._offer(reach, peer, work)
+            if offer is not None and hosts.issubset(offer.software):
+                return peer
+        problem = f"no running node allows the template's hosts: retry when node {self._first_node} is back"
+        raise BrokenError(problem).with_code(NO_MATCHING_NODE)
+
     async def _choose(
         self, reach: Callable[[str], Awaitable[NodeAccess]], work: Work | None, excluded: set[str]
     ) -> str:
@@ -190,6 +224,8 @@ class Router:
                 if home != connected:
                     return await self._choose(reach, work, excluded | {home})
                 return connected  # the template may have a volume
+            if wanted.refusal and wanted.holder and wanted.holder not in nodes:
+                return home  # an older node would wake the sandbox without its volumes
             if (chosen := wanted.holder) not in nodes:  # if it is stopping, the chosen node awaits its save
                 chosen = connected if wanted.stays else await self._place(reach, work, wanted, nodes, home)
             # Requests for unknown ids must not count as load, or one account could steer the others' work.

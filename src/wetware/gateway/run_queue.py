@@ -38,7 +38,8 @@ def run_error(error: WetwareError, *, may_have_run: bool, is_queued: bool) -> We
     if status_of(error) not in (429, 503, 504):
         return error
     if may_have_run:
-        return HttpError(507, f"{error}; it may have had effects, so it was not repeated")
+        problem = str(error).removesuffix(": retry later")
+        return HttpError(507, f"{problem}; it may have had effects, so it was not repeated")
     return HttpError(504, str(error)) if is_queued else error
 
 

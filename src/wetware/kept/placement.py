@@ -10,10 +10,12 @@ from wetware.pool.core.placement import Candidate, Condition
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["CANNOT_WAKE", "NO_MATCHING_NODE", "UNSUITABLE_NODE", "check_where", "has_volume"]
+__all__ = ["CANNOT_WAKE", "HOST_PREFIX", "NO_MATCHING_NODE", "UNSUITABLE_NODE", "check_where", "has_volume"]
 
 UNSUITABLE_NODE: Final = "unsuitable-node"
 """The error code of a request that has not begun, because its template needs another node."""
+HOST_PREFIX: Final = "host:"
+"""Marks the allowed hosts in the `software` of an offer."""
 NO_MATCHING_NODE: Final = "no-matching-node"
 """The same, if the cause is its `where`."""
 CANNOT_WAKE: Final = "cannot-wake"

@@ -13,7 +13,7 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, WetwareError
 from wetware.kept.node.steps import Steps
 from wetware.kept.node.stranded import check_fits
-from wetware.kept.placement import UNSUITABLE_NODE, has_volume
+from wetware.kept.placement import HOST_PREFIX, UNSUITABLE_NODE, has_volume
 from wetware.pool.core.placement import Condition
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.session import launcher as session_launcher
@@ -158,7 +158,8 @@ class Launcher:
         """Return a hash for each host that a template gets here. It covers the leash on its grant."""
         grant = self.accounts.grant_of(account)
         return [
-            sha256(
+            HOST_PREFIX
+            + sha256(
                 json.dumps([name, host, grant.leashes.get(name)], sort_keys=True, default=str).encode()
             ).hexdigest()[:16]
             for name, hosts in self._hosts.items()
