@@ -38,8 +38,8 @@ async def cluster(tmp_path):
     """A laptop that declines work, and a client of it. `join` adds a server."""
     cluster = TenantCluster(tmp_path, 1, {"ada": 'grant = "all"', "server": 'grant = "all"'})
 
-    async def join(**options):
-        node = await cluster.stack.enter_async_context(Node(runners=1, blob_dir=tmp_path / "server"))
+    async def join(folder="server", **options):
+        node = await cluster.stack.enter_async_context(Node(runners=1, blob_dir=tmp_path / folder))
         cluster.stack.push_async_callback(cluster.place.stack.aclose)  # it leaves before its node closes
         server = await cluster.place.start(node, key=cluster.keys["server"], meta=["gpu=yes"], **options)
         await all_see_all([*cluster.clusters, server])
@@ -184,5 +184,5 @@ async def test_node_that_does_not_match_reports_mistakes_and_leaves_cleanup_to_a
     await cluster.server.__aexit__(None, None, None)
     await functions.cancel(name)
     await until(lambda: functions.state(name), lambda state: "gpu=yes" in str(state.stays))
-    await cluster.place.start(cluster.server.node, key=cluster.keys["server"], meta=["gpu=yes"])
+    await cluster.join("restarted")
     assert (await functions.wait(name)).stdout == "cleaned\n"
