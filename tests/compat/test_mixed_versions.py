@@ -309,6 +309,7 @@ async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an
             await client.functions.start("async def f(): await expect('go')", name="f", dirs=dirs)
             await until(lambda: node.work.get("functions/state/f"))
             after_upgrade = (await node.sandboxes.create()).id
+            await node.sandboxes[after_upgrade].pause()  # a volume has one writer
             with NodeProcess(old_env, *LOOPBACK) as old:
                 new.event("joined", peer=old.peer)
                 during_upgrade = (await node.sandboxes.create()).id
