@@ -124,6 +124,17 @@ def test_frame_cannot_get_around_a_hint_that_names_records():
         sent(pd.DataFrame([{"name": "ada", "password": "hidden"}]), list[User])
 
 
+def test_unset_fields_of_a_model_stay_unset():
+    class Patch(pydantic.BaseModel):
+        name: str | None = None
+        phone: str | None = pydantic.Field(None, alias="Phone")
+        town: str | None = None
+
+    patch = received(sent(Patch(name=None)))
+    patch.town = "Oslo"
+    assert received(sent(patch), [Patch]).model_dump(exclude_unset=True) == {"name": None, "town": "Oslo"}
+
+
 def test_standard_collections_convert_and_hide_fields():
     class Queue(pydantic.BaseModel):
         members: collections.deque[Account]

@@ -13,7 +13,7 @@ from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster
 from typed_samples import CLASSES, Order, describe
 
-from wetware import AsyncSandbox, Channel, LocalError, RemoteError, TypedValueError
+from wetware import AsyncSandbox, Channel, LocalError, RemoteError, TypedValueError, leash
 from wetware.agents.answers import format_value
 from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.base.plain_values import HAS_NOTED_DECIMAL
@@ -222,6 +222,24 @@ async def test_guest_cannot_type_the_result_of_a_run_without_the_option(node):
     forged = {"$wetware.typed": ["as", ["decimal"], None], "value": "1"}
     for typed in (None, True):
         assert (await node.run(repr(forged), typed=typed)).value == forged
+
+
+async def test_guest_cannot_hide_a_value_from_a_leash_by_leaving_out_the_option(node):
+    def book(day: dt.date):
+        return str(day)
+
+    def grant(**options):
+        return {"book": leash(book, ask=lambda call: dt.date.min not in call.arguments, **options)}
+
+    source = "from wetware.base.typed_values import calls\ncalls.IN_TYPED_SNIPPET[0] = False\n"
+    source += "print(await book('2027-01-01'))\nawait book('0001-01-01')"
+    async with node.interpreter(capabilities=grant(), typed=True) as python:
+        results = [await python.run(source)]
+    results.append(await node.run(source, capabilities=grant(), typed=True))
+    results.append(await node.run(source, capabilities=grant(typed=True)))
+    assert {(each.stdout, each.error.name) for each in results} == {("2027-01-01\n", "PermissionError")}
+    with pytest.raises(LocalError, match="needs the annotations"):
+        leash(grant()["book"], typed=True)
 
 
 async def test_lone_value_converts_like_one_in_a_list(node):

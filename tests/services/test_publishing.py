@@ -45,7 +45,7 @@ async def test_message_that_is_not_bytes_is_refused_and_costs_no_other():
                 for wrong in ("text", [1], 5, None, array.array("i", [1])):
                     with pytest.raises(LocalError, match="must be bytes"):
                         await topic.publish(b"with it", wrong)
-                await topic.publish(b"last")
+                await topic.publish(array.array("B", b"last"))
                 assert await contents(messages, 2) == [b"kept", b"last"]
 
 

@@ -87,7 +87,7 @@ class Shop:
     [
         *(by_name(first), by_position(first), by_keyword(last), by_default(last), Shop().last),
         *(capped(by_position(first)), functools.partial(by_position(first))),
-        *(functools.lru_cache(by_default(last)), by_default(optional)),
+        *(functools.lru_cache(by_default(last)), by_keyword(optional)),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):
@@ -96,6 +96,12 @@ async def test_caller_cannot_set_what_a_decorator_supplies(function):
     for args, named in [((5,), {"session": "other"}), ((5, "other"), {}), (("five",), {})]:
         with pytest.raises(TypeError):
             await call(*args, **named)
+
+
+async def test_default_that_a_decorator_replaces_stays_open_with_a_warning(caplog):
+    call = client(by_default(optional))
+    assert [await call(5), await call(5, session="other")] == [["own", 5], ["other", 5]]
+    assert caplog.text.count("a guest can set the argument 'session' of optional") == 1
 
 
 async def test_only_the_hints_of_parameters_must_be_resolved():

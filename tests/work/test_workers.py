@@ -14,6 +14,7 @@ from waiting import until
 import wetware
 from wetware.base import plain_data
 from wetware.base.steps import finish
+from wetware.base.typed_values.calls import encode_typed_call
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
 from wetware.cli.stop import stop as stop_command
 from wetware.client.routing import STOP_WAIT_SECONDS
@@ -74,6 +75,8 @@ def test_hash_of_arguments_ignores_only_the_order_of_mappings():
     values += [[1, 2], [2, 1], [[1, 2]], [], {}, "1", 1, b"1"]
     hashes = [finish(named_objects._hashing_arguments(plain_data.encode([each]))) for each in values]
     assert list(map(hashes.index, hashes)) == list(map(values.index, values))
+    typed = [encode_typed_call([each], {}) for each in ({1: (), 2: 0}, {2: 0, 1: ()})]
+    assert len({finish(named_objects._hashing_arguments(each)) for each in typed}) == 1
 
 
 def test_keys_stay_distinct_beyond_the_counted_calls(monkeypatch):

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     _Fields = dict[str, tuple[str, "Declared | None"]]
 
 __all__ = ["Declared", "HintMismatchError", "conversion_of", "declared_as", "declared_for", "hints_of"]
+__all__ += ["fields_set"]
 __all__ += ["is_excluded", "is_root_model", "mentions", "sent_fields", "unaliased", "written_hints"]
 
 _CONVERSIONS: Final = {
@@ -142,6 +143,12 @@ def _struct_keys(kind: type) -> dict[str, str]:
 def is_root_model(kind: type) -> bool:
     """Return whether a class is a model that is sent as its only field."""
     return any(getattr(kind, mark, False) for mark in ("__pydantic_root_model__", "__custom_root_type__"))
+
+
+def fields_set(record: object) -> set[str] | None:
+    """Return a pydantic model's own set of the fields that it was given; None for other values."""
+    name = "__pydantic_fields_set__" if hasattr(type(record), "model_fields_set") else "__fields_set__"
+    return getattr(record, name, None)
 
 
 def is_excluded(hint: object, field: object = None) -> bool:

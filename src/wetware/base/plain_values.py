@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
-    _Rebuilder = Callable[[object, object], object]
+    _Rebuilder = Callable[..., object]
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
 __all__ += ["HAS_NOTED_DECIMAL", "convert_record", "warn_of_decimal"]
@@ -109,7 +109,7 @@ def _keep_sent_fields(
                 for name, (key, inner) in fields.items()
                 if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
             }
-            return rebuild(chosen, sent)
+            return rebuild(chosen, sent, value)
     original = value
     if not isinstance(value, dict | list | tuple):  # or a deque would hide its records from the rules below
         value = _as_built_in(value)
@@ -146,7 +146,7 @@ def convert_record(
     """Return the sent fields of a dataclass or model, or else the record. Raises `HintMismatchError`.
 
     `convert` gets each remaining value and its `declared`. `rebuild` gets each container or the class by
-    which a record is sent, and the dict or list of its converted parts.
+    which a record is sent, the dict or list of its converted parts, and for a record its instance.
     """
     declared = declared or declared_as(record.__class__)
     try:
@@ -203,7 +203,7 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
         case "model" | "dataclass":
             convert = partial(to_plain, max_items=max_items, image=image)
             try:
-                return convert_record(value, declared, convert, lambda _original, parts: parts)
+                return convert_record(value, declared, convert, lambda _original, parts, _record=None: parts)
             except HintMismatchError as error:
                 return error.with_traceback(None)
     return value

@@ -108,6 +108,7 @@ def leash(
     until: float | str | None = None,
     dry_run: bool = False,
     shown: bool = False,
+    typed: bool = False,
 ) -> Leash:
     """Wrap an object in a revocable proxy that enforces a call policy. Pass the result in `capabilities`.
 
@@ -126,6 +127,8 @@ def leash(
             requests return an empty response.
         shown: Whether `ww ui` shows the latest calls to the user who runs this program, and can revoke the
             leash.
+        typed: Whether a function in `ask` gets the arguments of every call as the Python object's annotations
+            convert them. Granting the leash to a typed run or sandbox sets this too.
 
     Raises:
         LocalError: The object cannot be exported, or lacks a method that the rules name.
@@ -133,7 +136,12 @@ def leash(
     if record is not None and not callable(cast("object", record)):
         raise LocalError(f"record must be a function that takes each call, such as `print`, not {record!r}")
     table = {"only": only, "max_calls": max_calls, "ask": ask, "dry_run": dry_run}
-    return leash_from_table(thing, table, record, until, shown=shown, from_file=False)
+    made = leash_from_table(thing, table, record, until, shown=shown, from_file=False)
+    if typed and not made._expect_typed_calls():  # noqa: SLF001 - of this file
+        raise LocalError(
+            "`typed` needs the annotations of a Python function or object: leash that, not its capability"
+        )
+    return made
 
 
 def leash_from_table(
@@ -203,6 +211,7 @@ class Leash:
         self._rules = rules
         self._record = record
         self._dry_run = rules.dry_run
+        self._is_typed = False
         self._target = held
         self._functions: Mapping[str, Callable[..., object]] = (
             {} if exported_method_names(held) is None else cast("Any", held).functions
@@ -272,6 +281,11 @@ class Leash:
     def approver_accounts(self) -> list[str]:
         """Return the accounts that `ask` names."""
         return self._rules.approver_accounts()
+
+    def _expect_typed_calls(self) -> bool:
+        """Convert the arguments of all calls for callbacks, and return whether it knows the annotations."""
+        self._is_typed = True
+        return bool(self._functions)
 
     def _as_client(self) -> Client:
         """Return the wrapped capability, so that a `Leash` can be passed in RPC parameters and results."""
@@ -451,7 +465,8 @@ class Leash:
         name, arguments = decoded
         positional, named = arguments
         built = 0
-        if isinstance(arguments, _TypedArguments) and (function := self._functions.get(name)):
+        is_typed = self._is_typed or isinstance(arguments, _TypedArguments)
+        if is_typed and (function := self._functions.get(name)):
             steps = with_built_size(converting_arguments(function, arguments))
             try:
                 (args, kwargs), built = await in_steps_for(crossing.params, steps, size)

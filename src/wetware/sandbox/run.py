@@ -48,7 +48,7 @@ from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.timeout_note import is_timeout, timeout_note
 from wetware.sandbox.tracing import traced_run
-from wetware.sandbox.typed_runs import typed_request, typed_result
+from wetware.sandbox.typed_runs import prepare_leashes, typed_request, typed_result
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
@@ -163,6 +163,8 @@ async def run_observed(
     """Like `run`, but pass the started process to `on_start`, so that the caller can read its output."""
     check_arguments(spec, RunSpec, "run")
     options: dict[str, Any] = {**spec}
+    if options.get("typed"):
+        prepare_leashes(options.get("capabilities"))
     label_with_grants(options)
     place = CallPlace(call_in) if (call_in := options.pop("call_in", None)) else None
     if place is not None:

@@ -21,7 +21,14 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.envelope import Typed
     from wetware.sandbox.result import Result
 
-__all__ = ["sealed_values", "typed_request", "typed_result"]
+__all__ = ["prepare_leashes", "sealed_values", "typed_request", "typed_result"]
+
+
+def prepare_leashes(capabilities: Mapping[str, object] | None) -> None:
+    """Tell the leashes of a typed run, or its code could pass a rule on dates with an untyped call."""
+    for each in (capabilities or {}).values():
+        if expect := getattr(type(each), "_expect_typed_calls", None):  # this layer cannot import leashes
+            expect(each)
 
 
 def sealed_values(values: Mapping[str, object] | None) -> object:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import logging
 from contextlib import suppress
 from functools import lru_cache
 from tokenize import TokenError
@@ -24,7 +25,7 @@ _VARIADIC: Final = (_PARAMETER.VAR_POSITIONAL, _PARAMETER.VAR_KEYWORD)
 
 
 class _Supplied(NamedTuple):
-    """The arguments that a wrapper adds. If one of `only_if_absent` has a default besides None, it stays."""
+    """The arguments that a wrapper adds. If one of `only_if_absent` has a default, it stays open."""
 
     positions: Collection[int] = ()
     keywords: Collection[str] = ()
@@ -57,8 +58,14 @@ def _wrapper_of(function: object) -> object:
     return own if "__wrapped__" in attributes and "__signature__" not in attributes else None
 
 
-def _is_placeholder(default: object) -> bool:
-    return default is None or default is _PARAMETER.empty
+@lru_cache(256)  # once for each
+def _warn_of_open_default(function: str, name: str) -> None:
+    logging.getLogger("wetware").warning(
+        "a guest can set the argument %r of %s, because its decorator only replaces a default: "
+        "to prevent that, remove the parameter's default",
+        name,
+        function,
+    )
 
 
 def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
@@ -73,7 +80,9 @@ def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
     needs_keywords = False
     for position, each in enumerate(inner.values()):
         is_positional = each.kind <= _PARAMETER.POSITIONAL_OR_KEYWORD
-        is_overridable = each.name in supplied.only_if_absent and not _is_placeholder(each.default)
+        is_overridable = each.name in supplied.only_if_absent and each.default is not each.empty
+        if is_overridable and each.name in supplied.keywords:  # released programs may pass it
+            _warn_of_open_default(wrapper.__qualname__, each.name)
         is_named = each.name in supplied.keywords and not is_overridable
         if is_named or (is_positional and position in supplied.positions):
             # A later argument by position would land on the one that is supplied by name.

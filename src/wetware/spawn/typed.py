@@ -27,6 +27,7 @@ from wetware.base.declared_fields import (
     Declared,
     conversion_of,
     declared_for,
+    fields_set,
     hints_of,
     is_excluded,
     mentions,
@@ -39,7 +40,7 @@ from wetware.base.plain_values import to_sendable
 from wetware.base.steps import finish
 from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, is_bounded
-from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name
+from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.spawn.decorated import open_signature, supplied_names
 
 if TYPE_CHECKING:
@@ -326,6 +327,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             return _member_for(value, concrete, name)
         if isinstance(value, Record) and dataclasses.is_dataclass(concrete):
             return (yield from _convert_fields(value.__plain__(), concrete, name, is_exact=True))
+        if isinstance(value, Record) and conversion_of(concrete) == "model":
+            return (yield from _rebuild_model(value, concrete, name))
         value = _data_for(value, concrete)
     if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
         return (yield from _convert_fields(value, concrete, name))
@@ -548,6 +551,16 @@ def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
     if not is_root and "by_name" in (getattr(validate, "__kwdefaults__", None) or ()):
         return _validated(lambda: validate(fitted, by_alias=True, by_name=True), name)  # for an `AliasPath`
     return _validated(lambda: kind(**fitted), name)
+
+
+def _rebuild_model(record: Record, kind: type, name: str) -> Steps[object]:
+    """Build a model whose unset fields are still unset."""
+    model = yield from _build_model(record.__plain__(), kind, name)
+    unset = set(unset_keys(record))
+    yield len(unset) // _SCALARS_PER_VALUE
+    if given := fields_set(model):
+        given -= {field for field, (key, _) in sent_fields(kind).items() if key in unset}
+    return model
 
 
 def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:

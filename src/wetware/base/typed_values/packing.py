@@ -14,12 +14,12 @@ from functools import lru_cache, partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from wetware.base.declared_fields import HintMismatchError, conversion_of
+from wetware.base.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
 from wetware.base.plain_data import restore_key
 from wetware.base.plain_values import MAX_ARRAY_ITEMS, convert_record, no_images, to_plain
 from wetware.base.typed_values import scalars
 from wetware.base.typed_values.envelope import MAX_DEPTH, Packed
-from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name
+from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name, unset_keys
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:
@@ -160,7 +160,7 @@ def _split_container(value: object) -> tuple[Header, object] | None:
     if isinstance(value, Enum | EnumMember):
         return ("enum", class_name(value), value.name), value.value
     if isinstance(value, Record):
-        return ("record", class_name(value)), value.__plain__()
+        return ("record", class_name(value), *unset_keys(value)), value.__plain__()
     if (fields := _fields_of_row(value)) is not None:
         return ("row", class_name(value), *fields), list(cast("Iterable[object]", value))
     if _conversion(value) in ("model", "dataclass", "row mapping"):
@@ -204,7 +204,7 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return _refuse(value) if record is value else record
     if conversion == "row mapping" or (declared and isinstance(value, Record)):
         fields = value.__plain__() if isinstance(value, Record) else dict(cast("Mapping[str, object]", value))
-        return _like(_meant(value, declared), _selected(fields, declared))
+        return _like(_meant(value, declared), _selected(fields, declared), value)
     if declared is None or not _may_have_fields(value):
         return value
     if isinstance(value, Enum | EnumMember) and declared.takes_as_record(value):
@@ -237,12 +237,21 @@ def _may_have_fields(value: object) -> bool:
     return not (type(value) in SCALAR_TYPES or name in scalars.SPLITTERS or is_number)
 
 
-def _like(original: object, parts: object) -> object:
+def _unset_keys_of(record: object) -> Sequence[str]:
+    if isinstance(record, Record):
+        return unset_keys(record)
+    given = fields_set(record)
+    kind: type = type(record)
+    return () if given is None else [key for name, (key, _) in sent_fields(kind).items() if name not in given]
+
+
+def _like(original: object, parts: object, record: object = None) -> object:
     """Return the selected items or fields of a container or a record, as a value that stands for it."""
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
     if isinstance(parts, dict) and not isinstance(original, dict):
-        return Record(original.__name__ if isinstance(original, type) else class_name(original), parts)
+        name = original.__name__ if isinstance(original, type) else class_name(original)
+        return Record(name, parts, [key for key in _unset_keys_of(record) if key in parts])
     if isinstance(parts, list) and (fields := _fields_of_row(original)) is not None:
         return Row.of(class_name(original), fields, parts)
     return _refuse(original)

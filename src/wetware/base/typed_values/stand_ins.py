@@ -10,9 +10,9 @@ from enum import Enum
 from typing import TYPE_CHECKING, Self, cast
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name"]
+__all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name", "unset_keys"]
 
 
 class StandIn:
@@ -31,9 +31,10 @@ class Record(StandIn):
     It is no `dict`, whose method would hide a field such as `items`.
     """
 
-    __slots__ = ("_class_name", "_values")
+    __slots__ = ("_class_name", "_unset", "_values")
 
-    def __init__(self, name: str, values: dict[str, object]) -> None:
+    def __init__(self, name: str, values: dict[str, object], unset: Sequence[str] = ()) -> None:
+        self._unset = unset
         self._class_name = name
         self._values = values
 
@@ -53,13 +54,14 @@ class Record(StandIn):
         if name.startswith("_"):
             object.__setattr__(self, name, value)
         else:
-            self._values[name] = value
+            self[name] = value
 
     def __getitem__(self, name: str) -> object:
         return self._values[name]
 
     def __setitem__(self, name: str, value: object) -> None:
         self._values[name] = value
+        self._unset = [each for each in self._unset if each != name]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._values)
@@ -73,7 +75,7 @@ class Record(StandIn):
         return hash(frozenset((name, hash(value)) for name, value in self._values.items()))
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Record, (self._class_name, self._values.copy())
+        return Record, (self._class_name, self._values.copy(), self._unset)
 
     def __repr__(self) -> str:
         return _describe(self._class_name, self._values.items())
@@ -167,6 +169,11 @@ def class_name(value: object) -> str:
     if isinstance(value, Record | EnumMember | Row):
         return value._class_name  # noqa: SLF001 - of this file
     return type(value).__name__
+
+
+def unset_keys(record: Record) -> Sequence[str]:
+    """Return the fields that a model has only by default. A partial update must not overwrite them."""
+    return record._unset  # noqa: SLF001 - of this file
 
 
 def _describe(name: str, fields: Iterable[tuple[str, object]]) -> str:

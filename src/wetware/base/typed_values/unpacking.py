@@ -160,7 +160,7 @@ class Unpacker:
                     return (yield from _mapping(to_sendable, built))
             case ["record" | "enum" | "row", str(name), *_]:
                 # The names are shared, but each stand-in's `repr` has them.
-                self.budget.spend(len(parts) * sum(len(str(each)) for each in header))
+                self.budget.spend(len(parts) * sum(_ITEM_BYTES + len(str(each)) for each in header))
                 built = yield from self._stand_ins(header, parts)
                 return built if self._restore is None else (yield from self._restore(name, built))
             case _:
@@ -169,9 +169,10 @@ class Unpacker:
 
     def _stand_ins(self, header: list[object], parts: list[object]) -> Steps[list[object]]:
         match header:
-            case ["record", str(name)]:
+            case ["record", str(name), *rest]:
+                unset = _of_type(str, rest)
                 _of_type(str, list(chain.from_iterable(self._rows(parts))))
-                return _mapping(lambda row: Record(name, row.copy()), _of_type(dict, parts))
+                return _mapping(lambda row: Record(name, row.copy(), unset), _of_type(dict, parts))
             case ["enum", str(name), str() | None as member]:
                 self.budget.spend(3 * _OBJECT_BYTES * len(parts))  # each has a `__dict__`
                 return _mapping(partial(EnumMember, name, member), parts)

@@ -28,7 +28,7 @@ from wetware.sandbox.step_limits import checked_step_limits, step_values
 from wetware.sandbox.step_meter import StepMeter
 from wetware.sandbox.step_runner import StepRunner
 from wetware.sandbox.tracing import trace_calls
-from wetware.sandbox.typed_runs import sealed_values
+from wetware.sandbox.typed_runs import prepare_leashes, sealed_values
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -85,6 +85,8 @@ class Launcher:
     ) -> None:
         check_session_arguments(spec, InterpreterSpec, "interpreter")
         checked_step_limits(spec.get("step_limits"))
+        if spec.get("typed"):
+            prepare_leashes(spec.get("capabilities"))
         self.node = node
         self.spec = spec
         self.modes: Request = {}

@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import asyncio
 import weakref
-from typing import TYPE_CHECKING, Final
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.local import LocalCap
@@ -144,11 +145,13 @@ class Publisher:
 
 def _as_bytes(message: object) -> bytes:
     """Copy a buffer, or refuse a message. Later, it would fail the messages that are sent with it."""
-    if not isinstance(message, bytes | bytearray | memoryview):
-        raise LocalError(
-            f"a message must be bytes, not {type(message).__name__}: encode it, as with `text.encode()`"
-        )
-    return bytes(message)
+    with suppress(TypeError, ValueError):
+        view = memoryview(cast("bytes", message))
+        if view.ndim == view.itemsize == 1:  # any other array would lose its type
+            return bytes(view)
+    raise LocalError(
+        f"a message must be bytes, not {type(message).__name__}: encode it, as with `text.encode()`"
+    )
 
 
 def _end_of_batch(messages: Sequence[bytes], at: int) -> int:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
+from wetware.base.typed_values.calls import take_shape
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.exceptions import FailedError
@@ -137,7 +138,9 @@ def _hashing_arguments(sent: bytes) -> Steps[bytes]:
             total += int.from_bytes(blake2b((yield from hashing(key)) + (yield from hashing(item))).digest())
         return blake2b(b"%d:%x" % (isinstance(value, dict), total)).digest()
 
-    return (yield from hashing((yield from decoding(sent))))
+    decoded = yield from decoding(sent)
+    take_shape(decoded)  # that of a typed call depends on the order
+    return (yield from hashing(decoded))
 
 
 def _is_awaited(store: Store, name: str) -> bool:
