@@ -155,13 +155,19 @@ async def test_job_without_the_option_says_that_its_value_was_dropped(tmp_path, 
 
 
 @pytest.mark.slow
+async def test_guest_without_pandas_says_so_in_one_line(node):
+    result = await node.run("given", typed=True, values={"given": samples.tables()})
+    (line,) = result.stderr.splitlines()
+    assert "needs pandas, which its receiver lacks" in line
+
+
+@pytest.mark.slow
 async def test_frames_cross_to_a_guest_and_back(node):
     if data_package.package_directory() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     spec = {"typed": True, "values": {"given": samples.tables()}}
-    assert "which its receiver lacks" in (await node.run("given", **spec)).stderr
     result = await node.run("given", packages=["pandas"], limits={"memory": "1GiB", "deadline": 300}, **spec)
-    assert result.ok, result.stderr
+    assert (result.ok, result.stderr) == (True, "")
     for got, wanted in zip(result.value, samples.tables(), strict=True):
         samples.assert_same_table(got, wanted)
 

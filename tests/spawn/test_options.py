@@ -53,7 +53,7 @@ KIND_OF_PATH = {
     **dict.fromkeys(SESSIONS, "interpreter"),
 }
 NOT_IN_A_PLAN = {"typed", "network", "secret_headers", "serve", "detached", "cid", "reported_errors"}
-"""Their effect needs a server, a second party or values that JSON lacks. Here, only their refusals are tested."""
+"""Their effect needs a server, a second party or typed values. Here, only their refusals are tested."""
 EXCEPTIONS = {
     **{(path, name): "refused" for path in ("start", "remote_start") for name in ("packages", "imports")},
     **{

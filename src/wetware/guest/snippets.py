@@ -37,7 +37,7 @@ from wetware.base.plain_values import HAS_NOTED_DECIMAL
 from wetware.base.process_calls import Operation
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import is_envelope
-from wetware.errors import LocalError
+from wetware.errors import LocalError, TypedValueError
 from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
 from wetware.guest.host_objects import CALL_LOGS
 from wetware.guest.interruption import Interruption
@@ -597,7 +597,7 @@ def print_traceback(error: BaseException, name: str, *, quiet: bool = False) -> 
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename != name:
         trace = trace.tb_next
-    if trace is not None or isinstance(error, SyntaxError):
+    if trace is not None or isinstance(error, SyntaxError | TypedValueError):
         error.__traceback__ = trace
     return report(error, [], main.__code__.co_filename, quiet=quiet)
 
