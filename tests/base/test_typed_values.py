@@ -267,9 +267,10 @@ def places(tree):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("rounds", [4000, pytest.param(100_000, marks=pytest.mark.nightly)])
-def test_fuzzed_envelope_gives_a_value_or_a_refusal(rounds):
-    rng = random.Random(rounds)
+@pytest.mark.seeds(range(25))
+def test_fuzzed_envelope_gives_a_value_or_a_refusal(seed):
+    rng = random.Random(seed)
+    rounds = 4000
     seeds = [[each.plain, each.shape] for each in map(sent, samples.values(0) + samples.tables())]
     parts = [tree[key] for tree, key in places(seeds)] + [-1, -2, 1 << 62, float("nan"), b"\xff" * 24] * 20
     outcomes = collections.Counter()

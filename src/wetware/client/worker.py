@@ -7,7 +7,7 @@ Invariants:
    open for the calls in progress.
 3. A worker that stops finishes its calls. It refuses new ones with a code that says that they have not run.
 
-Tests: `tests/work/test_workers.py`.
+Tests: `tests/work/test_provided_workers.py`.
 """
 
 from __future__ import annotations
