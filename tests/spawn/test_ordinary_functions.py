@@ -54,6 +54,26 @@ def by_default(function):
     return call
 
 
+def if_none(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        if kwargs.get("session") is None:
+            kwargs["session"] = "own"
+        return function(*args, **kwargs)
+
+    return call
+
+
+def if_false(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        if not kwargs.get("session"):
+            kwargs.update(session="own")
+        return function(*args, **kwargs)
+
+    return call
+
+
 def capped(function):
     @functools.wraps(function)
     def call(*args, **kwargs):
@@ -69,6 +89,10 @@ def first(session: "Unresolved", number: int, **_more):  # noqa: F821
 
 
 def last(number: int, session: "Unresolved"):  # noqa: F821
+    return [session, number]
+
+
+def required(number: int, *, session):
     return [session, number]
 
 
@@ -88,6 +112,7 @@ class Shop:
         *(by_name(first), by_position(first), by_keyword(last), by_default(last), Shop().last),
         *(capped(by_position(first)), functools.partial(by_position(first))),
         *(functools.lru_cache(by_default(last)), by_keyword(optional)),
+        *(if_none(required), if_false(required)),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):
@@ -102,6 +127,14 @@ async def test_default_that_a_decorator_replaces_stays_open_with_a_warning(caplo
     call = client(by_default(optional))
     assert [await call(5), await call(5, session="other")] == [["own", 5], ["other", 5]]
     assert caplog.text.count("a guest can set the argument 'session' of optional") == 1
+
+
+async def test_default_that_a_decorator_tests_with_get_has_the_warning_too(caplog):
+    def nullable(*, session=None):
+        return session
+
+    assert await client(if_none(nullable))(session="other") == "other"
+    assert "a guest can set the argument 'session'" in caplog.text
 
 
 async def test_only_the_hints_of_parameters_must_be_resolved():

@@ -103,6 +103,14 @@ def _names_of_inner(wrapper: FunctionType) -> frozenset[str]:
     return frozenset(names)
 
 
+def _tested_for_absence(node: ast.AST) -> ast.AST | None:
+    """Return the call in `kwargs.get("user") is None` or `not kwargs.get("user")`."""
+    match node:
+        case ast.Compare(call, [ast.Is()], [ast.Constant(None)]) | ast.UnaryOp(ast.Not(), call):
+            return call if isinstance(call, ast.Call) and getattr(call.func, "attr", "") == "get" else None
+    return None
+
+
 @lru_cache(256)
 def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
     """Return what a wrapper adds when it calls one of these variables."""
@@ -115,6 +123,7 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
         return _Supplied()
     named, args, kwargs = inspect.getargs(code)
     read: set[str] = set()
+    conditions = {_tested_for_absence(node) for node in nodes}
     for node in nodes:
         match node:
             case ast.Name(id=name, ctx=ast.Store()) if name == args:
@@ -126,8 +135,10 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
             ):
                 keywords.add(key)
                 tested.add(key)
+            case ast.Call(ast.Attribute(ast.Name(name), "update"), []) if name == kwargs:
+                keywords |= {each.arg for each in node.keywords if each.arg}
             case ast.Call(ast.Attribute(ast.Name(name)), [ast.Constant(str(key)), *_]) if name == kwargs:
-                read.add(key)  # as by `pop`
+                (tested if node in conditions else read).add(key)  # as by `get` or `pop`
             case ast.Compare(ast.Constant(str(key)), _, [ast.Name(name)]) if name == kwargs:
                 tested.add(key)
             case ast.Call(ast.Name(name)) if name in inner:
