@@ -288,3 +288,10 @@ def test_fuzzed_envelope_gives_a_value_or_a_refusal(seed):
             outcomes["refused"] += 1
         assert plain_data.encode(damaged) == before
     assert min(outcomes["built"], outcomes["refused"]) > rounds // 20
+
+
+def test_row_becomes_the_same_dictionary_as_its_original():
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.row_factory = sqlite3.Row
+        row = database.execute("select 'US' as country, 'NY' as state").fetchone()
+    assert dict(received(pack(row))) == dict(row) == {"country": "US", "state": "NY"}

@@ -154,6 +154,10 @@ class Row(tuple[object, ...]):  # noqa: SLOT001 - its fields are in its `__dict_
             raise KeyError(key)
         return super().__getitem__(self._fields.index(key) if isinstance(key, str) else key)
 
+    def keys(self) -> list[str]:
+        """Return the fields, as a row of `sqlite3` does. Without it, `dict(row)` takes items for pairs."""
+        return list(self._fields)
+
     def _asdict(self) -> dict[str, object]:
         found: dict[str, object] = {}
         for field, item in zip(self._fields, self, strict=True):
