@@ -47,7 +47,7 @@ from wetware.services.channels import Channel
 from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 from wetware.serving.settings import Serve
-from wetware.spawn.exports import Exports, TypedClient
+from wetware.spawn.exports import Exports, Proxy, Stream
 from wetware.spawn.host_objects import call_number, exported, idempotency_key
 from wetware.spawn.spec import SpawnSpec
 from wetware.spawn.usage import Usage
@@ -91,6 +91,7 @@ __all__ = [
     "ProcessHandle",
     "ProcessInfo",
     "Program",
+    "Proxy",
     "RemoteCluster",
     "RemoteError",
     "RemoteNode",
@@ -104,9 +105,9 @@ __all__ = [
     "SpawnSpec",
     "StateLostError",
     "Store",
+    "Stream",
     "Supervisor",
     "Tcp",
-    "TypedClient",
     "TypedValueError",
     "UnreadableError",
     "Usage",

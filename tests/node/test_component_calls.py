@@ -18,7 +18,7 @@ from wetware import (
     Membrane,
     Node,
     NotRunnableError,
-    TypedClient,
+    Proxy,
     Usage,
     WetwareError,
     connect,
@@ -120,7 +120,7 @@ async def test_every_kind_of_value_passes_in_both_directions(start):
 @IN_THE_NODE
 async def test_typed_call_of_an_export_takes_only_plain_data(start):
     process, _ = await start(CALCULATOR)
-    calculator = await process.capability(TypedClient)
+    calculator = Proxy(await process.capability(), typed=True)
     assert await calculator.same(["read"]) == ["read"]
     with pytest.raises(TypeError, match="takes only plain data"):
         await calculator.same({"read"})

@@ -193,7 +193,7 @@ def test_invalid_or_costly_arguments_are_refused(value, hint, message):
 def test_built_size_covers_a_model_with_defaults():
     def take(order: Order): ...
 
-    ([order], _), size, _ = finish(_reading(take, b"[[{}],{}]"))
+    ([order], _), size, _ = finish(_reading(take, b"[[{}],{}]", (), None))
     assert size >= sum(map(sys.getsizeof, (order, vars(order), order.model_fields_set, order.codes)))
 
 

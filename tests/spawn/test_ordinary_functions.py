@@ -9,16 +9,15 @@ from decimal import Decimal
 import pytest
 from typed_samples import Colour, Order
 
-from wetware import TypedClient, exported, leash
+from wetware import Proxy, exported, leash
 from wetware.base.typed_values.stand_ins import Row
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.exports import PlainClient
 
 
-def client(function, kind=PlainClient):
-    return kind(hook_of(exported(function)))
+def client(function, typed=None):
+    return Proxy(exported(function), typed=typed)
 
 
 def by_name(function):
@@ -141,10 +140,10 @@ async def test_only_the_hints_of_parameters_must_be_resolved():
     def echo(value) -> "Unresolved":  # noqa: F821
         return value
 
-    for kind in PlainClient, TypedClient:
-        assert await client(echo, kind)([5]) == [5]
+    for typed in None, True:
+        assert await client(echo, typed)([5]) == [5]
         with pytest.raises(RemoteError, match="its result cannot be returned"):
-            await client(echo, kind)({"password": 1})
+            await client(echo, typed)({"password": 1})
     with pytest.raises(TypeError, match="cannot be resolved"):
         await client(last)(1, 2)
 
@@ -176,7 +175,7 @@ async def test_leash_judges_the_value_that_the_function_gets():
         return amount
 
     leashed = leash(pay, ask=lambda call: call.arguments[0] < 500, record=records.append)
-    call = TypedClient(hook_of(leashed.client))
+    call = Proxy(leashed, typed=True)
     assert await call(Decimal("60.00"), order=Order(Decimal(1), colour=Colour.RED, note={dt.date.min})) == 60
     with pytest.raises(PermissionError):
         await call(Decimal("1000.00"))
@@ -190,14 +189,14 @@ async def test_leash_judges_the_value_that_the_function_gets():
 async def test_field_names_of_a_row_do_not_hide_it_from_a_record():
     records = []
     leashed = leash(lambda _command: None, record=records.append)
-    await TypedClient(hook_of(leashed.client))(Row.of("Row", ("secret",), ["delete"]))
+    await Proxy(leashed, typed=True)(Row.of("Row", ("secret",), ["delete"]))
     assert records[0].arguments == (["delete"],)
 
 
 async def test_call_that_awaits_approval_is_charged_for_the_contents_of_its_records():
     leashed = leash(lambda _order: 1, ask=lambda _: leashed._waiting.size > 1000 * sys.getsizeof([]))
     order = Order(Decimal(1), note=[[] for _ in range(1000)])
-    assert await TypedClient(hook_of(leashed.client))(order) == 1
+    assert await Proxy(leashed, typed=True)(order) == 1
 
 
 @pytest.mark.slow
@@ -208,7 +207,7 @@ async def test_numbers_of_numpy_cannot_overflow_in_an_approval_callback():
         return int(count) * int(price)
 
     leashed = leash(buy, ask=lambda call: "buy(" in str(call) and call.arguments[0] * call.arguments[1] < 500)
-    call = TypedClient(hook_of(leashed.client))
+    call = Proxy(leashed, typed=True)
     assert await call(np.uint8(2), np.uint8(200), np.ones(2)) == 400
     with pytest.raises(PermissionError):
         await call(np.uint8(200), np.uint8(200))
@@ -221,7 +220,7 @@ async def test_callback_gets_typed_arguments_as_the_annotations_convert_them():
         seen.append(((day,), {"rooms": rooms, "order": order}))
 
     leashed = leash(book, ask=lambda call: seen.append((call.arguments, call.named)) or True)
-    call = TypedClient(hook_of(leashed.client))
+    call = Proxy(leashed, typed=True)
     await call("0001-01-01", rooms=(1,), order={"total": 5})
     with pytest.raises(PermissionError, match="day must be a date"):
         await call("soon", [], order={"total": 5})

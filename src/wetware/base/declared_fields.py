@@ -13,7 +13,7 @@ from __future__ import annotations
 import builtins
 import sys
 import typing
-from collections.abc import ItemsView, Iterable, Mapping
+from collections.abc import AsyncIterable, ItemsView, Iterable, Mapping
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from types import GenericAlias, NoneType, SimpleNamespace, UnionType
@@ -61,9 +61,10 @@ _CONVERSIONS: Final = {
 
 @lru_cache(256)
 def conversion_of(kind: type) -> str | None:
-    """Return a class's key in `_CONVERSIONS`, or "dataclass", or None."""
+    """Return a class's key in `_CONVERSIONS`, or "dataclass", or "handle" (`spawn/handles.py`), or None."""
     bases = {f"{str(base.__module__).partition('.')[0]}.{base.__name__}" for base in kind.__mro__}
-    other = "dataclass" if hasattr(kind, "__dataclass_fields__") else None
+    marks = {"dataclass": "__dataclass_fields__", "handle": "_handle_kind"}
+    other = next((name for name, mark in marks.items() if hasattr(kind, mark)), None)
     return next((name for name, classes in _CONVERSIONS.items() if classes & bases), other)
 
 
@@ -278,7 +279,7 @@ def _alternatives(hint: object, module: str) -> Iterator[_Hint]:
             inner = (_Unresolved(str(hint), (), {}),)
     elif kind is Any or (kind.__name__ == "BaseModel" and kind.__module__.startswith("pydantic.")):
         inner = (object,)
-    elif inner and not issubclass(kind, Iterable) and not _is_record(kind):  # such as `Awaitable`
+    elif inner and not issubclass(kind, Iterable | AsyncIterable) and not _is_record(kind):  # as `Awaitable`
         inner = inner[-1:]
     else:
         yield hint, module
@@ -313,7 +314,7 @@ def _parts(hint: object, module: str) -> dict[object, _Hint]:
         return {...: (kind, module)}
     if _is_record(kind):
         return {name: _field_hint(hint, name, each) for name, (_, each) in sent_fields(kind).items()}
-    if not issubclass(kind, Iterable) or issubclass(kind, str | bytes):
+    if not issubclass(kind, Iterable | AsyncIterable) or issubclass(kind, str | bytes):
         return {}
     if hasattr(kind, "__required_keys__") or hasattr(kind, "_field_defaults"):
         hints = written_hints(kind) | _class_hints(kind)

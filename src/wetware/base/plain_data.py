@@ -15,7 +15,7 @@ import binascii
 import json
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import LocalError
+from wetware.errors import LocalError, TypedValueError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -75,7 +75,10 @@ def encode_converted(value: object) -> bytes:
 _ADVICE: Final = {
     "ndarray": "; a large array is not converted, so send a blob, or up to 3 MiB as `tobytes()`",
     **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`, or pass typed=True"),
-    **dict.fromkeys(("PlainClient", "ObjectClient"), "; send the capability's name in the `cap_store`"),
+    **dict.fromkeys(("function", "method"), "; in a call, pass it as a direct argument, or use `exported`"),
+    **dict.fromkeys(
+        ("generator", "async_generator"), "; it streams only as a call's whole result or argument"
+    ),
 }
 
 
@@ -98,6 +101,11 @@ def _to_json_value(value: object) -> object:
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     if type(value).__name__ == "HintMismatchError":  # by name, because tools have their own copy of the class
         raise LocalError(str(value))
+    if hasattr(type(value), "_handle_kind"):
+        raise TypedValueError(
+            f"a handle ({type(value).__name__.lstrip('_')}) is not plain data, and travels only in calls: "
+            "grant it in `capabilities`, or send the capability's name in the `cap_store`"
+        )
     raise LocalError(
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
         f"mappings{_ADVICE.get(type(value).__name__, '')}"

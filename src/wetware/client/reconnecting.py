@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.process.reasons import ExitReason
-    from wetware.spawn.exports import PlainClient
+    from wetware.spawn.exports import Proxy
 
 __all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
 
@@ -138,7 +138,7 @@ class ReconnectingProcess:
             await self._call_with_retry(lambda process: process.unlink(other))
 
     @overload
-    async def capability(self) -> PlainClient: ...
+    async def capability(self) -> Proxy: ...
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:

@@ -44,6 +44,7 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
+from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.services.reuse_labels import label_with_grants

@@ -3,40 +3,41 @@
     await granted("shop").email("ada@site.test", subject="Hello")
     await host.capability("price")("tea", count=2)
 
-Arguments and results are plain data. An exception raised by the call is raised again here. The host side is
-`spawn/host_objects.py`. A call by name needs no RPC connection if the host accepts it directly
-(`direct_calls.py`).
+They encode calls and read replies as in a host (`spawn/exports.py`). Here, a call by name and without handles
+needs no RPC connection if the host accepts it directly (`direct_calls.py`).
 """
 
 from __future__ import annotations
 
 import asyncio
-import builtins
 import contextlib
+import sys
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data
 from wetware.base.installation import INSTALLER_NAME
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained
+from wetware.base.typed_values.calls import explained
 from wetware.base.typed_values.envelope import is_envelope, opened
-from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
-from wetware.errors import LocalError
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
-from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.exports import PLAIN_CALLS
+from wetware.schema.host_object_capnp import GuestCalls
+from wetware.spawn.call_errors import builtin_error, not_an_object
+from wetware.spawn.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
+from wetware.spawn.handles import Conventions
 from wetware.spawn.proxy_method import method_of
 from wetware.spawn.received_values import received
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable
 
     from wetware.base.call_log import CallLog
+    from wetware.capnp.client import Client
 
-__all__ = ["CALL_CODES", "CALL_LOGS", "GrantedObject", "ObjectClient", "resolve_granted_object"]
+__all__ = ["CALL_CODES", "CALL_LOGS", "GrantedObject", "ObjectClient", "report_idleness"]
+__all__ += ["resolve_granted_object"]
 
 MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 """Larger arguments are sent over the RPC connection, which has flow control."""
@@ -47,22 +48,14 @@ CALL_LOGS: Final[list[CallLog]] = []
 """In an agent's session, has the log of the current step."""
 
 _NOT_LOGGED: Final = contextlib.nullcontext()
+_UNTYPED: Final = Conventions(typed=False)
+_IS_IDLE: Final = [False]
 _calls_on_connection: Final[list[None]] = []
 """Has an entry for each call that is on the RPC connection, or is waiting for its turn or the login."""
 
 
-class ObjectClient(Client):
-    """A proxy for a Python function or object, which needs no schema. Its calls must be awaited."""
-
-    __slots__ = ()
-
-    def __getattr__(self, method: str) -> Any:
-        if method.startswith("_"):
-            raise AttributeError(f"a capability has no attribute {method!r}")
-        return method_of(_call_host_object, self, method)
-
-    async def __call__(self, /, *args: object, **named: object) -> Any:
-        return await _call_host_object(self, "", *args, **named)
+ObjectClient = Proxy
+"""The former name of `Proxy` in guests."""
 
 
 class GrantedObject:
@@ -74,6 +67,8 @@ class GrantedObject:
     """
 
     __slots__ = ("_find", "_name")
+
+    _handle_kind = "object"
 
     def __init__(self, name: str, find: Callable[[str], Awaitable[Client]]) -> None:
         self._name = name
@@ -87,6 +82,9 @@ class GrantedObject:
     async def __call__(self, /, *args: object, **named: object) -> Any:
         return await _call_host_object(self, "", *args, **named)
 
+    def _find_capability(self) -> Awaitable[Client]:
+        return self._find(self._name)
+
     def __reduce__(self) -> tuple[object, ...]:
         # By default a copy would start without `_name`, and `__getattr__` would recurse.
         return GrantedObject, (self._name, self._find)
@@ -97,40 +95,62 @@ class GrantedObject:
 
 async def resolve_granted_object(what: object) -> object:
     """Resolve a `GrantedObject` to its capability, so that it can be passed to a child."""
-    return await what._find(what._name) if isinstance(what, GrantedObject) else what  # noqa: SLF001 - of this file
+    return await what._find_capability() if isinstance(what, GrantedObject) else what  # noqa: SLF001 - of this file
 
 
 async def _call_host_object(
-    what: ObjectClient | GrantedObject, method: str, /, *args: object, **named: object
+    what: Proxy | GrantedObject, method: str, /, *args: object, **named: object
 ) -> Any:
     if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
         return ACTIVE_RELAYS[0].run(_call_host_object(what, method, *args, **named))
-    name = what._name if isinstance(what, GrantedObject) else ""  # noqa: SLF001 - of this file
+    if isinstance(what, GrantedObject):
+        name = what._name  # noqa: SLF001 - of this file
+        conventions = _UNTYPED if name == INSTALLER_NAME else conventions_now()
+    elif (home := what._other_loop()) is not None:  # noqa: SLF001 - as in a host
+        call = _call_host_object(what, method, *args, **named)
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, home))
+    else:
+        name = ""
+        conventions = conventions_now(what._conventions)  # noqa: SLF001 - as in a host
     is_logged = CALL_LOGS and name and name[0] != "_"  # the others are wetware's own
-    is_typed = IN_TYPED_SNIPPET[0] and name != INSTALLER_NAME
-    arguments = encode_typed_call(args, named) if is_typed else plain_data.encode_converted([args, named])
-    reply = None
-    try:
-        with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
-            if name and (loop := _loop_for_direct_call(method, arguments)) is not None:
-                reply = await direct_calls.call(loop, name, method, arguments.decode())
-            result = (
-                await _call_over_connection(what, method, arguments)
-                if reply is None
-                else _decode_reply(reply)
-            )
-    except UnimplementedError:
-        raise LocalError(
-            "this capability is not a Python function or object: pass its interface class, as in "
-            "`host.capability(name, Journal)`"
-        ) from None
-    return received(opened(result)) if is_typed and is_envelope(result) else result
+    arguments, handles = encode_call(args, named, conventions)
+    with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
+        direct = None
+        if name and not handles and (loop := _loop_for_direct_call(method, arguments)) is not None:
+            direct = await direct_calls.call(loop, name, method, arguments.decode())
+        if direct is not None and direct[0] != "h":
+            result = _decode_reply(direct)
+            return received(opened(result)) if conventions.typed and is_envelope(result) else result
+        async with _using_connection():
+            client = cast("Client", await resolve_granted_object(what))
+            if direct is None:
+                reply = await call_over_rpc(client, method, arguments, handles, conventions)
+            else:
+                reply = await _calls_of(loop).take_reply(number=int(direct[1:]))
+        return await outcome_of(reply, method, conventions)
 
 
-CALL_CODES: Final = tuple(
-    f.__code__ for f in (ObjectClient.__call__, GrantedObject.__call__, _call_host_object, *PLAIN_CALLS)
-)
+if sys.platform == "wasi":
+    ROUTE[0] = _call_host_object
+
+CALL_CODES: Final = tuple(f.__code__ for f in (Proxy.__call__, GrantedObject.__call__, _call_host_object))
 """The code of each coroutine that a proxy returns."""
+
+
+def _calls_of(loop: GuestLoop | None) -> GuestCalls:
+    """Return the host's end of a loop's connection."""
+    assert loop is not None
+    assert loop.link is not None
+    return GuestCalls(loop.link.peer.connection.bootstrap())
+
+
+def report_idleness(loop: GuestLoop | None, *, is_idle: bool) -> None:
+    """Tell the host that a snippet has ended or begins, if others hold handles of this interpreter."""
+    link = None if loop is None else loop.link
+    if link is not None and (link.peer.connection.exports.entries if is_idle else _IS_IDLE[0]):
+        _IS_IDLE[0] = is_idle
+        _calls_of(loop).set_idle(idle=is_idle)
+        link.flush()
 
 
 def _loop_for_direct_call(method: str, arguments: bytes) -> GuestLoop | None:
@@ -153,8 +173,9 @@ def _decode_reply(reply: str) -> Any:
         return plain_data.decode(reply[1:].encode("latin-1"))
     if reply[0] == "x":
         raised, _, message = reply[1:].partition("\0")
-        raise _rebuild_exception(raised, message)
-    raise call_error(int(reply[1]), *reply[2:].split("\0", 1))
+        raise builtin_error(raised, explained(message))
+    error = call_error(int(reply[1]), *reply[2:].split("\0", 1))
+    raise not_an_object(error) if isinstance(error, UnimplementedError) else error
 
 
 @lru_cache(1)
@@ -163,21 +184,11 @@ def _call_slots(_loop: asyncio.AbstractEventLoop) -> asyncio.Semaphore:
     return asyncio.Semaphore(MAX_CALLS_ON_CONNECTION)
 
 
-async def _call_over_connection(what: ObjectClient | GrantedObject, method: str, arguments: bytes) -> Any:
+@contextlib.asynccontextmanager
+async def _using_connection() -> AsyncIterator[None]:
     _calls_on_connection.append(None)
     try:
         async with contextlib.nullcontext() if is_relayed() else _call_slots(asyncio.get_running_loop()):
-            client: Any = await resolve_granted_object(what)
-            answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
+            yield
     finally:
         _calls_on_connection.pop()
-    if answer.raised:
-        raise _rebuild_exception(answer.raised, answer.message)
-    return plain_data.decode(bytes(answer.result))
-
-
-def _rebuild_exception(raised: str, message: str) -> Exception:
-    kind: Any = getattr(builtins, raised, None)
-    known = isinstance(kind, type) and issubclass(kind, Exception)
-    error: Exception = (kind if known else RuntimeError)(explained(message))
-    return error

@@ -105,6 +105,11 @@ class GuestLoop(asyncio.SelectorEventLoop):
         """Start receiving HTTP requests and sending their responses."""
         self._host.requests = requests
 
+    @property
+    def link(self) -> GuestLink | None:
+        """The RPC connection, if this loop has it."""
+        return self._host.link
+
     def update_interest(self) -> None:
         """Recompute the set of events to wait for, after the connection's `interest` flags have changed."""
         self._host.update_interest()

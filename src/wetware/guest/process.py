@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.schema.process_capnp import ExitReason
+from wetware.schema.process_capnp import Process as ProcessClient
+from wetware.spawn.handles import BUILDERS
 from wetware.spawn.process import Output, ProcessHandle
 
 if TYPE_CHECKING:
@@ -137,3 +141,7 @@ class Process(ProcessHandle):
     async def write_eof(self) -> None:
         """Close the process's stdin."""
         await self.stdin.write_eof()
+
+
+if sys.platform == "wasi":
+    BUILDERS["process"] = lambda arrival: Process(ProcessClient(hook_of(arrival.capability)))

@@ -33,7 +33,7 @@ from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
 from wetware.guest.host import require_sandbox
-from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted_object
+from wetware.guest.host_objects import GrantedObject, resolve_granted_object
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
@@ -43,7 +43,9 @@ from wetware.schema.core_capnp import Executor, ProcessInit, Session, Terminal, 
 from wetware.schema.process_capnp import Events
 from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
+from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.spawn.arguments import check_arguments
+from wetware.spawn.exports import Proxy
 from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus
 from wetware.spawn.wire import new_spawn_request, offered_capability
@@ -137,7 +139,7 @@ class Host:
         return KeyValueStore(self.capability("store"))
 
     @overload
-    def capability(self, name: str) -> ObjectClient: ...
+    def capability(self, name: str) -> Proxy: ...
     @overload
     def capability(self, name: str, kind: type[C]) -> C: ...
     def capability(self, name: str, kind: type[C] | None = None) -> Client | C:
@@ -153,7 +155,7 @@ class Host:
         """
         for extra in self.session.extra:
             if extra.name == name:
-                return extra.client._as(ObjectClient if kind is None else kind)  # noqa: SLF001 - its way to cast
+                return extra.client._as(Proxy if kind is None else kind)  # noqa: SLF001 - its way to cast
         granted = ", ".join(extra.name for extra in self.session.extra) or "none"
         raise NotGrantedError(f"no capability {name!r} was granted; granted by name: {granted}")
 
@@ -341,7 +343,7 @@ def forget_host(why: str) -> None:
     _host.clear()
 
 
-async def _find_granted_object(name: str) -> ObjectClient:
+async def _find_granted_object(name: str) -> Proxy:
     if not _host and not is_relayed():
         await _share_login()
     return (await _log_in(LOGIN_TIMEOUT_SECONDS)).capability(name)

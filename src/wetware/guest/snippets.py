@@ -39,7 +39,7 @@ from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import is_envelope
 from wetware.errors import LocalError, TypedValueError
 from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
-from wetware.guest.host_objects import CALL_LOGS
+from wetware.guest.host_objects import CALL_LOGS, report_idleness
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
 from wetware.guest.notebook import changed_modules, hooks
@@ -64,6 +64,7 @@ from wetware.guest.session import granted
 from wetware.guest.snippet_code import VALUE_VARIABLE, compile_snippet
 from wetware.guest.snippet_values import plain_fields, typed_fields
 from wetware.guest.typed_snippets import PENDING_VALUES, open_request
+from wetware.spawn.handles import HAS_SENT_HANDLES
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
@@ -431,6 +432,8 @@ class SnippetRunner:
         if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()
+        if HAS_SENT_HANDLES[0]:
+            report_idleness(self._loop, is_idle=False)
         threads.resume_others()
         self._open_stdin(request.get("stdin", b""))
         self._short_value = ""
@@ -445,6 +448,8 @@ class SnippetRunner:
             self.reply({})
             raise left
         threads.pause_others(last_turn=True)
+        if HAS_SENT_HANDLES[0] and not self._keeps_modules:  # a durable function's next turn follows at once
+            report_idleness(self._loop, is_idle=True)
         if "action" in request:
             reply["version"] = snippet_request.VERSION
         elif threads.has_other_threads() and not self._keeps_modules:

@@ -17,6 +17,7 @@ Invariants:
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
 5. The end of the process cancels its calls, even those that are being read, and releases the capabilities.
 6. The guest's connection has the same `sender`, so a call cannot overtake a large one by the other way.
+7. A reply with handles is kept until the guest takes it over its connection, and is charged meanwhile.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ import asyncio
 import threading
 from collections import deque
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from wetware.base.steps import QUEUES, Place
 from wetware.capnp.client import hook_of
@@ -33,12 +34,19 @@ from wetware.capnp.pending import when_done
 from wetware.capnp.rpc.core.capability import Answer
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
-from wetware.capnp.rpc.exceptions import FIRST_CALL_WITH_DETAILS, OverloadedError, encode_error_for_peer
+from wetware.capnp.rpc.exceptions import (
+    FIRST_CALL_WITH_DETAILS,
+    FIRST_CALL_WITH_HANDLES,
+    FailedError,
+    OverloadedError,
+    encode_error_for_peer,
+)
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.server_base import ServerBase
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Promise
+from wetware.spawn.handles import MAX_HANDLES
 from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
@@ -57,6 +65,26 @@ MAX_CALL_BYTES: Final = 256 << 10
 """The maximum size of a call's method name and arguments together."""
 PAUSE_AT_UNREAD_BYTES: Final = 1 << 20
 MAX_UNREAD_BYTES: Final = 16 << 20
+MAX_KEPT_REPLIES: Final = 2 * MAX_OPEN_CALLS
+"""Beyond these limits, the oldest reply is dropped. Its caller was probably cancelled before it could ask."""
+MAX_KEPT_HANDLES: Final = 8192
+_KEPT_HANDLE_BYTES: Final = 1 << 10
+
+
+class KeptReply(NamedTuple):
+    """An extended reply (`host_object.capnp`), which only an RPC connection can carry."""
+
+    result: bytes
+    raised: str
+    message: str
+    handles: Sequence[HostObject]
+
+    @property
+    def size(self) -> int:
+        """Its estimated memory."""
+        return (
+            len(self.result) + len(self.raised) + len(self.message) + len(self.handles) * _KEPT_HANDLE_BYTES
+        )
 
 
 class _Call:
@@ -116,7 +144,7 @@ class DirectCalls:
     """
 
     __slots__ = (
-        *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_lock", "_queued"),
+        *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_kept", "_lock", "_queued"),
         *("_replies", "_unread_bytes", "_usages", "_waiting", "on_traffic", "replies_read"),
         "sender",
     )
@@ -130,6 +158,7 @@ class DirectCalls:
         self._queued: deque[_Call] = deque()
         self._cancelled: list[_Call] = []
         self._replies: dict[int, str] = {}
+        self._kept: dict[int, KeptReply] = {}
         self._unread_bytes = 0
         self.sender = Sender(NODE_COPIED_POINTERS)
         self._is_scheduled = False
@@ -179,6 +208,7 @@ class DirectCalls:
 
     def cancel(self, waker: Waker, number: int) -> None:
         with self._lock:
+            self._kept.pop(number, None)
             call = self._calls.get(number)
             if call is None or call.is_cancelled:
                 return
@@ -197,7 +227,18 @@ class DirectCalls:
         """Return the size of the unread replies, and of the open calls' arguments, encoded and decoded."""
         with self._lock:
             arguments = sum(len(call.method) + len(call.arguments) for call in self._calls.values())
-        return self._unread_bytes + 2 * arguments + self.sender.decoded_bytes
+            kept = sum(reply.size for reply in self._kept.values())
+        return self._unread_bytes + kept + 2 * arguments + self.sender.decoded_bytes
+
+    def take_kept_reply(self, number: int) -> KeptReply:
+        """Return a call's extended reply, once. Raises `FailedError` if there is none."""
+        with self._lock:
+            reply = self._kept.pop(number, None)
+        if reply is None:
+            raise FailedError(
+                "the function has run, but its reply was dropped: too many handles were waiting"
+            )
+        return reply
 
     def deliver(self) -> None:
         """Start the queued calls, and carry out cancellations."""
@@ -248,11 +289,52 @@ class DirectCalls:
         except WetwareError as error:
             self._finish(call, _encode_failure(error))
         else:
-            when_done(call.pending, lambda *outcome: self._finish(call, _encode_outcome(*outcome)))
+            when_done(call.pending, lambda *outcome: self._finish(call, self._encode_outcome(call, *outcome)))
 
     def _finish_exported(self, call: _Call, answer: Any) -> None:
         failure = answer.failure
-        self._finish(call, _encode_results(**answer.content) if failure is None else _encode_failure(failure))
+        if failure is None:
+            self._finish(call, self._encode_results(call, **answer.content))
+        else:
+            self._finish(call, _encode_failure(failure))
+
+    def _encode_outcome(self, call: _Call, results: Any, error: BaseException | None) -> str:
+        """Encode the outcome of an RPC call as `guest.wit` specifies."""
+        if error is None:
+            try:
+                if raised := results.raised:
+                    handles = results.handles[:MAX_HANDLES]
+                    return self._encode_results(call, results.result, raised, results.message, handles)
+                return self._encode_results(call, results.result)
+            except WetwareError as malformed:  # the callee may be on another node
+                error = malformed
+        return _encode_failure(error)
+
+    def _encode_results(
+        self,
+        call: _Call,
+        result: bytes = b"",
+        raised: str = "",
+        message: str = "",
+        handles: Sequence[HostObject] = (),
+    ) -> str:
+        if not raised:
+            return "r" + str(result, "latin-1")
+        if not result or call.number < FIRST_CALL_WITH_HANDLES:
+            return f"x{raised}\0{message}"
+        reply = KeptReply(bytes(result), raised, message, list(handles))
+        with self._lock:
+            kept = self._kept
+            if not call.is_cancelled:
+                kept[call.number] = reply
+            while (
+                len(kept) > MAX_KEPT_REPLIES
+                or sum(len(each.handles) for each in kept.values()) > MAX_KEPT_HANDLES
+            ):
+                del kept[next(iter(kept))]
+        if self.on_traffic is not None:
+            self.on_traffic(reply.size)
+        return f"h{call.number}"
 
     def _finish(self, call: _Call, reply: str) -> None:
         call.pending = None
@@ -282,7 +364,7 @@ class DirectCalls:
         for call in calls:
             call.is_cancelled = True
         self._capabilities, self._waiting = {}, None
-        for held in (self._calls, self._queued, self._cancelled, self._replies, self._clients):
+        for held in (self._calls, self._queued, self._cancelled, self._replies, self._kept, self._clients):
             held.clear()
         if calls or clients:
             # Later, because this runs the callee's code, which may use the process table. With `call_soon`,
@@ -312,22 +394,6 @@ def _cancel_all(calls: Sequence[_Call]) -> None:
     for call in calls:
         if call.pending is not None:
             call.pending.cancel()
-
-
-def _encode_outcome(results: Any, error: BaseException | None) -> str:
-    """Encode the outcome of an RPC call as `guest.wit` specifies."""
-    if error is None:
-        try:
-            if raised := results.raised:
-                return _encode_results(raised=raised, message=results.message)
-            return _encode_results(results.result)
-        except WetwareError as malformed:  # the callee may be on another node
-            error = malformed
-    return _encode_failure(error)
-
-
-def _encode_results(result: bytes = b"", raised: str = "", message: str = "") -> str:
-    return f"x{raised}\0{message}" if raised else "r" + str(result, "latin-1")
 
 
 def _encode_failure(error: BaseException) -> str:

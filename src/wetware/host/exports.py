@@ -96,7 +96,9 @@ class ExportServer(LocalExports):
         """Let the process exit after the calls that it has received."""
         self._channel.end()
 
-    async def call(self, *, method: str, arguments: memoryview, number: str, context: object) -> Reply:
+    async def call(
+        self, *, method: str, arguments: memoryview, number: str, handles: object, context: object
+    ) -> Reply:
         return await self._call(method, arguments, at_once=False)
 
     async def call_here(self, method: str, arguments: bytes) -> Reply:

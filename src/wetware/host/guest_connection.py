@@ -4,8 +4,8 @@ Invariants:
 
 1. Nothing is allocated until the guest writes its first byte, so a guest that never connects is an ordinary
    program.
-2. The bootstrap object implements both `Terminal` and `ProcessInit`. A guest's login needs no account: it
-   always returns the session that the spawner granted.
+2. The bootstrap object implements `Terminal`, `ProcessInit` and `GuestCalls`. A guest's login needs no
+   account: it always returns the session that the spawner granted.
 3. The connection closes when the process ends, but the process can outlive the connection. The session ends
    with the connection.
 4. A call that exceeds the connection's limits is rejected. A guest that sends an oversized message, or leaves
@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, QUEUES, Place, Steps
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
+from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.capnp.rpc.membrane import methods
 from wetware.capnp.rpc.transport import Options
@@ -39,8 +40,10 @@ from wetware.schema.core_capnp import (
     Terminal_LoginResults,
     Terminal_Server,
 )
+from wetware.schema.host_object_capnp import GuestCalls, GuestCalls_Server
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource
+from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.spawn.tree_status import TreeStatus
 
 if TYPE_CHECKING:
@@ -53,6 +56,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
+    from wetware.schema.host_object_capnp import GuestCalls_TakeReplyResults_Fields
     from wetware.schema.process_capnp import Events, Process_Server
     from wetware.schema.process_capnp import TreeStatus as WireTreeStatus
     from wetware.wasm.streams.channel import Channel
@@ -79,7 +83,10 @@ GUEST_CONNECTION_OPTIONS = Options(
 )
 
 _HTTP_REQUEST_METHODS: Final = frozenset(methods(Requester, "get", "post", "request"))
-_UNCOUNTED_INTERFACES: Final = frozenset({Terminal._id, ProcessInit._id, Requester._id, ByteSource._id})  # noqa: SLF001 - of generated classes
+_UNCOUNTED_INTERFACES: Final = frozenset(
+    kind._id  # noqa: SLF001 - of generated classes
+    for kind in (Terminal, ProcessInit, GuestCalls, Requester, ByteSource)
+)
 """Interfaces that do not count as capability calls: the bootstrap object's, and those of HTTP requests."""
 
 PAUSE_GRACE_SECONDS = 1.0
@@ -314,6 +321,20 @@ class GuestConnection:
         if not self._closed:
             self.process.offer.set_capability(capability or None)
 
+    def set_idle(self, *, is_idle: bool) -> None:
+        """Fail the calls to the guest while it is between snippets. They would wait for the next one."""
+        if self._pipe is None or self._closed:
+            return
+        questions = self._pipe.peer.connection.questions
+        if is_idle:
+            remedy = "call it during a step, or define a function and use `Sandbox.call`"
+            questions.refuse_calls(
+                FailedError(f"this handle's sandbox is between steps, and runs no code: {remedy}"),
+                FailedError(f"the step of this handle's sandbox has ended before it replied: {remedy}"),
+            )
+        else:
+            questions.allow_calls()
+
     def handle(self, events: Events | None) -> None:
         """Register the guest's event handler, or unregister it with None."""
         if not events or self._closed:
@@ -380,12 +401,12 @@ class GuestConnection:
         self._delivery = None
 
 
-class Bootstrap(Terminal_Server, ProcessInit_Server):
+class Bootstrap(Terminal_Server, ProcessInit_Server, GuestCalls_Server):
     """The bootstrap object of a guest's connection."""
 
     __slots__ = ("_guest",)
 
-    METHODS: ClassVar = {**Terminal_Server.METHODS, **ProcessInit_Server.METHODS}
+    METHODS: ClassVar = {**Terminal_Server.METHODS, **ProcessInit_Server.METHODS, **GuestCalls_Server.METHODS}
 
     def __init__(self, guest: GuestConnection) -> None:
         self._guest = guest
@@ -418,3 +439,14 @@ class Bootstrap(Terminal_Server, ProcessInit_Server):
 
     async def process(self, *, context: Any) -> Any:
         return {"process": self._guest.itself()}
+
+    async def take_reply(self, *, number: int, context: object) -> GuestCalls_TakeReplyResults_Fields:
+        if (calls := self._guest.process.direct_calls) is None:
+            raise FailedError(
+                "this process makes no direct calls: call its capabilities over this connection"
+            )
+        result, raised, message, handles = calls.take_kept_reply(number)
+        return {"result": result, "raised": raised, "message": message, "handles": handles}
+
+    async def set_idle(self, *, idle: bool, context: object) -> None:
+        self._guest.set_idle(is_idle=idle)

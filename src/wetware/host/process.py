@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from wetware.process.handle import ProcessHandle
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.services.tcp.tls_work import TlsWork
-    from wetware.spawn.exports import PlainClient
+    from wetware.spawn.exports import Proxy
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -71,6 +71,8 @@ class Process:
         stderr: the same for its error output.
         channel: the host's end of the process's channel; None if it was spawned with `channel="none"`.
     """
+
+    _handle_kind = "process"
 
     __slots__ = (
         *(
@@ -352,7 +354,7 @@ class Process:
                 self.executor.apply(CancelMonitor(self.entry, answer))
 
     @overload
-    async def capability(self) -> PlainClient: ...
+    async def capability(self) -> Proxy: ...
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:
@@ -367,12 +369,12 @@ class Process:
             LocalError: the process has no connection, so it cannot offer anything.
             LimitError: too many callers are waiting for this process.
         """
-        from wetware.spawn.exports import PlainClient  # `ww run` starts without Cap'n Proto
+        from wetware.spawn.exports import Proxy  # `ww run` starts without Cap'n Proto
 
         offered = await self.offer.wait_for_capability(self)
-        if kind is None and isinstance(offered, PlainClient):
+        if kind is None and isinstance(offered, Proxy):
             return offered
-        return offered._as(PlainClient if kind is None else kind)  # noqa: SLF001 - a client has no public names
+        return offered._as(Proxy if kind is None else kind)  # noqa: SLF001 - a client has no public names
 
     async def log(
         self, *, stderr: bool = False, offset: int = 0, wait: bool = False, limit: int = CAPTURE_BUFFER_BYTES

@@ -17,6 +17,7 @@ from wetware.base.typed_values.scalars import SPLITTERS, full_name
 from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
 from wetware.spawn.decorated import open_signature
+from wetware.spawn.handles import Placeholder
 
 __all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 
@@ -104,6 +105,8 @@ def _as_plain_data(value: object) -> object:
     """Return the outermost level of a typed value, so that an approver sees an amount, and not its class."""
     if type(value) in _SCALAR_TYPES:
         return value
+    if isinstance(value, Placeholder):
+        return str(value)
     if isinstance(value, Record | EnumMember):
         return _as_plain_data(value.__plain__())
     if isinstance(value, set | frozenset):

@@ -72,6 +72,7 @@ EFFECTS: Final = {
     "core:Terminal": "login",
     "core:Volume": "writable directory* readOnly*",
     "gateway:Gateway": "open report",
+    "host_object:GuestCalls": "takeReply setIdle",
     "host_object:HostObject": "call",
     "http:Requester,LoopbackGrants": "request get>request post>request narrowed* grantsLoopback",
     "kept:HeldSession": "save end confirm",

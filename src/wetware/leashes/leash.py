@@ -17,7 +17,8 @@ Invariants:
    Any answer other than True refuses it. So do waiting calls whose arguments exceed `MAX_DECODED_BYTES`.
 6. Arguments are decoded only if a record, an approver or an HTTP rule may need them. A call whose arguments
    are too large for that is refused, so that it cannot hide them.
-7. Large arguments are decoded in steps, at their sender's cost, while that sender's later calls wait.
+7. The items of a stream that an allowed call has returned are recorded, but no rule applies to them.
+8. Large arguments are decoded in steps, at their sender's cost, while that sender's later calls wait.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
 from wetware.base.typed_values.envelope import opened
-from wetware.capnp.client import Client
+from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.large_calls import in_steps_for
@@ -56,7 +57,7 @@ from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
 from wetware.leashes.effects import Effect, interface_of
 from wetware.leashes.membrane import LeashMembrane, OthersMembrane
 from wetware.leashes.rules import LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
-from wetware.leashes.validation import parse_rules
+from wetware.leashes.validation import parse_rules, returned_method_names
 from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallParams
@@ -64,7 +65,9 @@ from wetware.schema.http_capnp import Requester
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.decorated import open_signature
 from wetware.spawn.error_messages import shown_message
-from wetware.spawn.exports import LocalExports
+from wetware.spawn.exports import LocalExports, Proxy
+from wetware.spawn.generators import CLOSE, NEXT_ITEM
+from wetware.spawn.handles import HAS_HANDLES, description_of, placing, take_places
 from wetware.spawn.host_objects import (
     MAX_ARGUMENT_BYTES,
     MAX_DECODED_BYTES,
@@ -74,7 +77,7 @@ from wetware.spawn.host_objects import (
 from wetware.spawn.typed import converting_arguments, with_built_size
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.base.steps import Steps
     from wetware.capnp.hooks import Content
@@ -90,6 +93,7 @@ Decoding: TypeAlias = "Steps[tuple[str, Arguments, int]]"
 """Results in a call's method name and arguments, and their memory if the call may have to wait."""
 
 (_RECEIVING,) = Receivable.METHODS
+(_CALL,) = HostObject.METHODS
 MAX_RECORDED_VALUES: Final = 1 << 16
 """Records omit larger results. Decoded in steps, a record could arrive after its run has returned."""
 NO_CONTENT_STATUS: Final = 204
@@ -155,14 +159,21 @@ def leash_from_table(
 ) -> Leash:
     """Like `leash`, with the rules as `parse_rules` takes them."""
     only = table.get("only")  # `parse_rules` reports an invalid value
-    held = as_capability(thing, [str(name) for name in only] if isinstance(only, Collection) else None)
-    rules = parse_rules(table, client_class(held), known_method_names(held), from_file=from_file)
+    wanted = [str(name) for name in only] if isinstance(only, Collection) else None
+    held = as_capability(thing, wanted)
+    if isinstance(held, Proxy) and not isinstance(held, HostObject):
+        held = HostObject(hook_of(held))
+    known = known_method_names(held)
+    if wanted and known is not None and (unknown := set(wanted).difference(known)):
+        known = [*known, *returned_method_names(_functions_of(held).values(), unknown)]
+    rules = parse_rules(table, client_class(held), known, from_file=from_file)
     name = getattr(thing, "__name__", "call")
+    description = description_of(thing)
     if not shown:
-        return Leash(held, rules, record, until, name=name)
+        return Leash(held, rules, record, until, name=name, description=description)
     seen = LeashStatus(name if name != "call" else type(thing).__name__, program_name())
     recorder = seen.record_call if record is None else _combine_callbacks(seen.record_call, record)
-    made = Leash(held, rules, recorder, until, name=name)
+    made = Leash(held, rules, recorder, until, name=name, description=description)
     made.shown = seen
     return made
 
@@ -188,6 +199,10 @@ def known_method_names(held: Client | Server) -> Collection[str] | None:
     return server.method_names() if isinstance(server, LocalExports) else exported_method_names(held)
 
 
+def _functions_of(held: Client | Server) -> Mapping[str, Callable[..., object]]:
+    return {} if exported_method_names(held) is None else cast("Any", held).functions
+
+
 class Leash:
     """A revocable proxy that enforces a call policy. Create one with `leash`.
 
@@ -195,6 +210,8 @@ class Leash:
         shown: The state that `ww ui` shows, or None.
         by: The requester's name in approval requests; by default this program's.
     """
+
+    _handle_kind = "object"
 
     def __init__(
         self,
@@ -204,7 +221,9 @@ class Leash:
         until: float | str | None,
         *,
         name: str,
+        description: Sequence[object] = ("object",),
     ) -> None:
+        self._description = description  # of the leashed handle, such as a channel
         self._name = name  # the method name to record for a plain function
         self._interface = interface_of(client_class(held))
         self._methods = self._interface.methods
@@ -213,9 +232,7 @@ class Leash:
         self._dry_run = rules.dry_run
         self._is_typed = False
         self._target = held
-        self._functions: Mapping[str, Callable[..., object]] = (
-            {} if exported_method_names(held) is None else cast("Any", held).functions
-        )
+        self._functions = _functions_of(held)
         self._in_flight: dict[Crossing, LeashedCall] = {}
         self._waiting = DecodedArguments()  # of the calls that await approval
         others = OthersMembrane(
@@ -287,6 +304,9 @@ class Leash:
         self._is_typed = True
         return bool(self._functions)
 
+    def _describe_handle(self) -> list[object]:
+        return list(self._description)
+
     def _as_client(self) -> Client:
         """Return the wrapped capability, so that a `Leash` can be passed in RPC parameters and results."""
         return self.client
@@ -317,6 +337,12 @@ class Leash:
             return None
         known = self._methods.get(key)
         ruled = self._rules.restrictive and (own or key in self._interface.shared)
+        if ruled and _CALL in self._methods:
+            if key != _CALL:  # a proxy may have a schema, whose methods no rule would match
+                raise UnimplementedError(
+                    "the leashed capability has a schema: cast it to its generated class"
+                )
+            ruled = own or crossing.params.root(HostObject_CallParams).method not in (NEXT_ITEM, CLOSE)
         if ruled and key == _RECEIVING:  # one such call would receive any number of values
             raise UnimplementedError("a leashed channel delivers one value per call: use `take`")
         info = known or _method_info(*key)
@@ -507,8 +533,10 @@ class Leash:
         if crossing.results is not None and info is not None:
             result = fields = _decode_results(crossing.results, info)
             if info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
-                why = f"{fields['raised']}: {fields['message']}" if fields["raised"] else ""
-                result = None if why else _decode_plain_result(fields["result"])
+                raised = fields.get("raised", "")
+                why = f"{raised}: {fields['message']}" if raised not in ("", HAS_HANDLES) else ""
+                if "result" in fields:
+                    result = None if why else _decode_plain_result(fields["result"], is_extended=bool(raised))
         seconds = time.time() - call.began
         self._record(
             LeashedCall(
@@ -559,9 +587,14 @@ def _decode_results(results: Content, info: MethodInfo) -> dict[str, Any]:
         return {"results": "too large to record"}
 
 
-def _decode_plain_result(content: bytes) -> object:
-    is_large = len(content) > MAX_ARGUMENT_BYTES or count_values(content) > MAX_RECORDED_VALUES
-    return f"{len(content)} bytes" if is_large else opened(plain_data.decode(content)).plain
+def _decode_plain_result(content: bytes, *, is_extended: bool) -> object:
+    if len(content) > MAX_ARGUMENT_BYTES or count_values(content) > MAX_RECORDED_VALUES:
+        return f"{len(content)} bytes"
+    match plain_data.decode(content):
+        case [_, value, _] if is_extended:
+            return opened(value).plain
+        case value:
+            return opened(value).plain
 
 
 class _TypedArguments(NamedTuple):
@@ -589,6 +622,8 @@ def _decode_call(
         return params.method, ([f"{len(content)} bytes"], {}), 0
     try:
         positional, named = cast("Arguments", (yield from decoding(content)))
+        if (places := take_places([positional, named])) is not None:
+            yield from placing([positional, named], places)
     except (WetwareError, ValueError, TypeError):  # the target will refuse it
         return params.method, ([], {}), 0
     if (packed := take_shape([positional, named])) is None:

@@ -5,22 +5,25 @@ A rule without a meaning is an error. One that is probably a slip gets its evide
 
 from __future__ import annotations
 
+import inspect
 import logging
-from collections.abc import Collection, Iterable, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.declared_fields import hints_of, mentions
 from wetware.errors import LocalError
 from wetware.leashes.effects import interface_of
 from wetware.leashes.rules import HTTP_METHODS, LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.exports import Exports
+from wetware.spawn.typed import annotated_function
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
 
-__all__ = ["parse_rules"]
+__all__ = ["parse_rules", "returned_method_names"]
 
 log: Final = logging.getLogger("wetware.leashes")
 
@@ -64,6 +67,26 @@ def parse_rules(
         _check_names({*(allowed or ()), *limited, *approvers}, kind, exported)
         _warn_about_names(allowed or (), limited, approvers.keys(), kind)
     return rules
+
+
+def returned_method_names(functions: Iterable[Callable[..., object]], names: Collection[str]) -> set[str]:
+    """Return those names that may be methods of the objects which functions return, and so are no slips."""
+    found: set[str] = set()
+    for function in map(annotated_function, functions):
+        hint = hints_of(function).get("return")
+        code = getattr(inspect.unwrap(function), "__code__", None) if callable(function) else None
+        if (code and "exported" in code.co_names) or mentions(hint, _is_handle_class):
+            return set(names)
+        found.update(name for name in names if mentions(hint, partial(_has_method, name)))
+    return found
+
+
+def _is_handle_class(kind: type) -> bool:
+    return hasattr(kind, "_handle_kind") or kind.__qualname__ == "Callable"
+
+
+def _has_method(name: str, kind: type) -> bool:
+    return inspect.isfunction(inspect.getattr_static(kind, name, None))
 
 
 def _names(value: object, requirement: str) -> frozenset[str]:

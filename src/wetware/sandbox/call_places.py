@@ -21,6 +21,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
+from weakref import WeakKeyDictionary
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client, hook_of
@@ -68,7 +69,7 @@ class CallPlace:
 
     def __init__(self, call_in: CallIn, *, is_parallel: bool = False) -> None:
         slots = asyncio.Semaphore(MAX_PARALLEL_THREADS if is_parallel else 1)
-        self._new_step = partial(_Step, call_in, slots, is_parallel)
+        self._new_step = partial(_Step, self.adopt, call_in, slots, is_parallel)
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
         self.current = self._between_steps = self._new_step(context, None)
@@ -79,13 +80,17 @@ class CallPlace:
         for name, given in (capabilities or {}).items():
             if inspect.ismethod(given) and hasattr(given, "stays_on_node"):
                 placed[name] = given
-                continue
-            placed[name] = held = called_by(as_capability(given), lambda: self.current)
-            if isinstance(held, Client) and isinstance(hook := hook_of(held), Cap):
-                server = server_of(unwrap_membranes(hook.resolved()))
-                if exported_method_names(server) is not None:
-                    placed[name] = _StepTagger(self).wrap(held)
+            else:
+                placed[name] = self.adopt(as_capability(given))
         return placed
+
+    def adopt(self, held: Client | Server) -> Client | Server:
+        """Return one capability like `apply`."""
+        if isinstance(held, Client) and isinstance(hook := hook_of(held), Cap):
+            server = server_of(unwrap_membranes(hook.resolved()))
+            if exported_method_names(server) is not None:
+                return _StepTagger(self).wrap(held)
+        return called_by(held, lambda: self.current)
 
     async def step(self, running: Awaitable[_T], *, is_last: bool = False) -> _T:
         """Await a step, and serve the calls that arrive meanwhile for the current task's caller."""
@@ -123,6 +128,7 @@ class _Step:
 
     def __init__(
         self,
+        adopt: Callable[[Client | Server], Client | Server],
         call_in: CallIn,
         slots: asyncio.Semaphore,
         is_parallel: bool,
@@ -130,6 +136,7 @@ class _Step:
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
         context.run(WAITER.set, None)  # a run that a function starts has its own caller
+        self.adopt = adopt
         self.context, self.waiter, self.call_in = context, waiter, call_in
         self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
         # Ctrl-C can make a blocked thread drop a call, whose slot later steps would lack.
@@ -137,9 +144,12 @@ class _Step:
         self._is_parallel, self._is_refusing, self._is_in_thread = is_parallel, False, False
         self._pool: ThreadPoolExecutor | None = None
         self._awaited: set[asyncio.Future[None]] = set()
-        self._views: dict[Server, Client | Server] = {}
+        # Weak, or the objects that a snippet has dropped would stay until the end of its step.
+        self._views: WeakKeyDictionary[Server, Client | Server] | None = None
 
     def view_of(self, held: Server) -> Client | Server:
+        if self._views is None:
+            self._views = WeakKeyDictionary()
         if held not in self._views:
             self._views[held] = called_by(held, lambda: self)
         return self._views[held]
@@ -227,7 +237,7 @@ class _Step:
         return result
 
     async def end(self, *, is_last: bool) -> None:
-        self._views.clear()  # a reference cycle
+        self._views = None  # a reference cycle
         self._pool = None  # its threads exit once they are idle
         self._is_refusing = self.call_in == "caller"
         if self._is_refusing and not (self._blocked and self._blocked.has_left):

@@ -53,7 +53,7 @@ from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.exports import PlainClient, TypedClient
+from wetware.spawn.exports import Proxy
 from wetware.spawn.host_objects import as_capability
 from wetware.spawn.spec import CommonSpec
 from wetware.wasm.limits import Limits
@@ -452,7 +452,7 @@ def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], 
     for name, what in (given or {}).items():
         capabilities[name] = held = as_capability(what)
         if isinstance(held, HostObject | HostObject_Server) or (
-            type(held) in (PlainClient, TypedClient) and name.isidentifier() and not hasattr(builtins, name)
+            isinstance(held, Proxy) and name.isidentifier() and not hasattr(builtins, name)
         ):
             if not name.isidentifier():
                 raise LocalError(f"invalid capability name {name!r}: it must be a Python identifier")

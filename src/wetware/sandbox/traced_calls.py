@@ -15,9 +15,12 @@ from wetware.sandbox.tracing import set_error, start_current_span
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
+from wetware.spawn.handles import HAS_HANDLES
 from wetware.spawn.host_objects import exported_method_names
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from opentelemetry.context import Context
     from opentelemetry.trace import Span, Tracer
 
@@ -115,18 +118,18 @@ class _TracedObject(HostObject_Server):
         self._name = name
         self._target = target
 
-    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
-        return await self._target.in_own_context(self._invoke_in_span(method, arguments, number, context))
+    async def call(self, *, method: str, arguments: Any, number: str, handles: object, context: Any) -> Any:
+        call = partial(self._target.invoke, method, arguments, number, context, handles)
+        return await self._target.in_own_context(self._invoke_in_span(method, call))
 
-    async def _invoke_in_span(self, method: str, arguments: Any, number: str, context: object) -> Any:
-        call = partial(self._target.invoke, method, arguments, number, context)
+    async def _invoke_in_span(self, method: str, call: Callable[[], Awaitable[Any]]) -> Any:
         if not self._calls.count_call():
             return await call()
         with start_current_span(
             self._calls.tracer, _call_name(self._name, method), context=self._calls.parent
         ) as span:
             reply = await call()
-            if raised := reply.get("raised"):
+            if (raised := reply.get("raised")) and raised != HAS_HANDLES:
                 set_error(span, raised)
             return reply
 
@@ -165,7 +168,7 @@ def _record_results(span: Span, crossing: Crossing) -> None:
         return
     info: Any = HostObject.METHODS.get((crossing.interface_id, crossing.method_id))
     if info is not None:
-        if raised := crossing.results.reader().root(info.results).raised:
+        if (raised := crossing.results.reader().root(info.results).raised) and raised != HAS_HANDLES:
             set_error(span, raised)
     elif (info := _http_method_schema(crossing)) is not None:
         status = crossing.results.reader().root(info.results).response.status

@@ -5,9 +5,25 @@ interface HostObject {
   # A function, or an object with methods. Arguments and results are plain data: JSON as defined in
   # `wetware/base/plain_data.py`.
 
-  call @0 (method :Text, arguments :Data, number :Text) -> (result :Data, raised :Text, message :Text);
+  call @0 (method :Text, arguments :Data, number :Text, handles :List(HostObject))
+    -> (result :Data, raised :Text, message :Text, handles :List(HostObject));
   # Call a method, or the function itself if `method` is empty. `arguments` contains a list of positional
   # arguments and a mapping of keyword arguments. If the caller caused an exception, `raised` is its type and
   # `message` its text; otherwise `raised` is empty. `number` is an optional idempotency key, which is the
   # same for each retry of a call.
+  #
+  # `handles` has the capabilities, of any interface, for the placeholders in the plain data
+  # (`wetware/spawn/handles.py`). A reply with both `raised` and `result` is *extended*: `result` contains the
+  # name of a listed exception, its fields, and the places of the handles. If `raised` is "Handles", the call
+  # has succeeded, the name is empty, and the result stands in place of the fields.
+}
+
+interface GuestCalls {
+  # What the bootstrap capability of a guest's connection offers for its calls.
+
+  takeReply @0 (number :UInt64) -> (result :Data, raised :Text, message :Text, handles :List(HostObject));
+  # Return the extended reply to a direct call (`call-object` in `guest.wit`), which has passed all leashes.
+
+  setIdle @1 (idle :Bool) -> ();
+  # Say whether an interpreter is between snippets. Calls to its objects then fail, instead of waiting.
 }

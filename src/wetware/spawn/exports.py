@@ -1,62 +1,139 @@
-"""The clients through which Python code calls a component's exported functions, or a Python object."""
+"""The proxies through which Python code calls a Python object, or a component's exported functions."""
 
 from __future__ import annotations
 
+import asyncio
+import enum
+import inspect
+import sys
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast
 
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
-from wetware.base.steps import in_steps
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained
+from wetware.base.plain_values import to_sendable
+from wetware.base.steps import finish, in_steps
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained, typed_call_data
 from wetware.base.typed_values.envelope import opened
 from wetware.capnp.client import Client, hook_of, resolved
+from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of exported objects
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.errors import RemoteError
+from wetware.errors import ClosedError, LocalError, RemoteError, TypedValueError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.arguments import check_values
+from wetware.spawn.call_errors import (
+    builtin_error,
+    checked_errors,
+    listed_class,
+    not_an_object,
+    rebuilding,
+)
+from wetware.spawn.generators import CLOSE, GENERATOR_TYPES, NEXT_ITEM
+from wetware.spawn.handles import (
+    BUILDERS,
+    HAS_HANDLES,
+    PLACES_KEY,
+    Conventions,
+    capabilities_of,
+    receiving_handles,
+    split_handles,
+)
+from wetware.spawn.host_objects import exported, exported_generator
 from wetware.spawn.proxy_method import method_of
 from wetware.spawn.received_values import receiving
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Collection
-    from typing import Protocol
+    from collections.abc import Awaitable, Collection, Coroutine, Mapping, Sequence
 
+    from wetware.base.steps import Steps
+    from wetware.base.typed_values.envelope import Typed
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
+    from wetware.spawn.handles import Arrival
 
     class Function(Protocol):
         def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
 
+    class Route(Protocol):
+        def __call__(
+            self, target: Proxy, method: str, /, *args: object, **named: object
+        ) -> Coroutine[object, object, object]: ...
 
-__all__ = ["PLAIN_CALLS", "Exports", "LocalExports", "PlainClient", "TypedClient"]
+    class Reply(Protocol):
+        @property
+        def result(self) -> bytes | memoryview: ...
+        @property
+        def raised(self) -> str: ...
+        @property
+        def message(self) -> str: ...
+        @property
+        def handles(self) -> Sequence[Client]: ...
 
-_ERRORS: Final = {
-    kind.__name__: kind
-    for kind in (AttributeError, IndexError, KeyError, LookupError, PermissionError, TypeError, ValueError)
-}
+
+__all__ = ["ROUTE", "Exports", "LocalExports", "PlainClient", "Proxy", "Stream"]
+__all__ += ["call_over_rpc", "conventions_now", "encode_call", "outcome_of"]
+
+_IS_GUEST: Final = sys.platform == "wasi"
+_NO_CONVENTIONS: Final = Conventions()
+_TYPED_CONVENTIONS: Final = Conventions(typed=True)
 
 
-class PlainClient(Client):
-    """A capability of unknown interface. Calls treat it as a Python function or object."""
+class Proxy(Client):
+    """A handle for a function or an object of any process. Its calls must be awaited: `await room.say("hi")`.
 
-    __slots__ = ()
+    `process.capability()`, `cap_store.get` and calls return proxies. As the type hint of a host function's
+    parameter, this class lets callers pass a handle (`docs/reference/handles.md`).
+
+    Args:
+        handle: Another proxy, whose options are the defaults, or a leash or an exported object.
+        typed: Whether values keep their types, as for a run.
+        errors: The exception classes that keep their class and fields, if the callee lists them too.
+    """
+
+    __slots__ = ("_conventions", "_loop")
+
+    def __init__(
+        self, handle: object, *, typed: Typed = None, errors: Collection[type[Exception]] | None = None
+    ) -> None:
+        super().__init__(hook_of(handle))
+        self._conventions = _NO_CONVENTIONS
+        self._loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - documented
+        if isinstance(handle, Proxy):
+            self._conventions = handle._conventions  # noqa: SLF001 - of this class
+            self._loop = handle._loop  # noqa: SLF001 - as above
+        if typed is not None:
+            check_values({"typed": typed})
+            self._conventions = self._conventions._replace(typed=typed)
+        if errors is not None:
+            self._conventions = self._conventions._replace(errors=checked_errors(errors))
 
     def __getattr__(self, name: str) -> Function:
         if name.startswith("_"):
             raise AttributeError(f"a capability has no attribute {name!r}")
-        return method_of(_call, self, name)
+        return method_of(ROUTE[0], self, name)
 
     async def __call__(self, /, *args: object, **named: object) -> object:
-        return await _call(self, "", *args, **named)
+        return await ROUTE[0](self, "", *args, **named)
+
+    def _other_loop(self) -> asyncio.AbstractEventLoop | None:
+        """Return the capability's event loop if that runs in another thread. Only it may use the hook."""
+        loop = self._loop
+        return None if loop is asyncio.get_running_loop() or loop is None or not loop.is_running() else loop
+
+    async def _find_capability(self) -> Client:
+        if self._other_loop() is not None:
+            raise LocalError(
+                "cannot send a proxy of another event loop: send `exported` functions that call it, or use "
+                "one client for both"
+            )
+        return self
 
 
-class TypedClient(PlainClient):
-    """A `PlainClient` whose values keep their types: `await process.capability(TypedClient)`."""
-
-    __slots__ = ()
+PlainClient = Proxy
+"""The former name of `Proxy`."""
 
 
-class Exports(HostObject, PlainClient):
+class Exports(HostObject, Proxy):
     """A capability whose methods are the functions that a component exports: `await cart.add(40, 2)`.
 
     `process.capability()` returns it. It can be granted, leashed and stored like any other capability.
@@ -75,7 +152,80 @@ class Exports(HostObject, PlainClient):
     @property
     def call(self) -> Function:  # type: ignore[override]  # the schema's method would hide this export
         """The exported function `call`."""
-        return partial(_call, self, "call")
+        return partial(ROUTE[0], self, "call")
+
+
+class _Reading(enum.Enum):
+    OPEN = enum.auto()
+    ENDED = enum.auto()
+    FAILED = enum.auto()
+
+
+class Stream:
+    """The items of a generator in any process: `async for line in await seat.history()`.
+
+    The generator runs only while an item is awaited, and is closed when its stream is dropped. Its exception
+    is raised here. After an exception or a cancelled read, an item may be missing, so further reads raise
+    `ClosedError`.
+    """
+
+    __slots__ = ("__weakref__", "_state", "capability")
+
+    _handle_kind = "stream"
+
+    def __init__(self, source: Proxy) -> None:
+        self.capability = source
+        self._state = _Reading.OPEN
+
+    def __aiter__(self) -> Stream:
+        return self
+
+    async def __anext__(self) -> object:
+        if self._state is _Reading.FAILED:
+            raise ClosedError("an earlier read of this stream has failed or was cancelled: request a new one")
+        if self._state is _Reading.OPEN:
+            try:
+                items = await ROUTE[0](self.capability, NEXT_ITEM)
+                if not isinstance(items, list) or len(items) > 1:
+                    raise RemoteError("this handle is not a stream: call it instead")
+            except BaseException:
+                self._end(_Reading.FAILED)
+                raise
+            if items:
+                return items[0]
+            self._end(_Reading.ENDED)
+        raise StopAsyncIteration
+
+    async def aclose(self) -> None:
+        """Close the generator, and wait until its `finally` blocks have run."""
+        if self._state is _Reading.OPEN:
+            source = self.capability
+            self._end(_Reading.ENDED)
+            await ROUTE[0](source, CLOSE)
+
+    def _end(self, state: _Reading) -> None:
+        self._state = state
+        self.capability = Proxy(None)
+
+    @property
+    def _conventions(self) -> Conventions:
+        return self.capability._conventions  # noqa: SLF001 - of this file
+
+    async def _find_capability(self) -> Client:
+        return await self.capability._find_capability()  # noqa: SLF001 - of this file
+
+    def __repr__(self) -> str:
+        return "<stream, which needs `async for`>"
+
+
+def _build_proxy(arrival: Arrival) -> Proxy:
+    made = Proxy(arrival.capability)
+    made._conventions = arrival.conventions  # noqa: SLF001 - of this file
+    return made
+
+
+BUILDERS["object"] = _build_proxy
+BUILDERS["stream"] = lambda arrival: Stream(_build_proxy(arrival))
 
 
 class LocalExports(HostObject_Server):
@@ -92,28 +242,125 @@ class LocalExports(HostObject_Server):
         raise NotImplementedError
 
 
-async def _call(target: Client, method: str, /, *args: object, **named: object) -> object:
-    is_typed = IN_TYPED_SNIPPET[0] or type(target) is TypedClient
-    arguments = encode_typed_call(args, named) if is_typed else plain_data.encode_converted([args, named])
+class _LocalReply(NamedTuple):
+    result: bytes | memoryview
+    raised: str
+    message: str
+    handles: Sequence[Client] = ()
+
+
+# --- a call ---
+def conventions_now(conventions: Conventions = _NO_CONVENTIONS) -> Conventions:
+    """Return the conventions of a call, with the option `typed` of the running snippet."""
+    if IN_TYPED_SNIPPET[0] and conventions.typed is None:
+        return _TYPED_CONVENTIONS if conventions is _NO_CONVENTIONS else conventions._replace(typed=True)
+    return conventions
+
+
+def encode_call(
+    args: Sequence[object], named: Mapping[str, object], conventions: Conventions
+) -> tuple[bytes, Sequence[object]]:
+    """Return the encoded arguments of a call, and their handles. Raises `LocalError`."""
+    try:
+        if conventions.typed:
+            return encode_typed_call(args, named), ()
+        return plain_data.encode_converted([args, named]), ()
+    except LocalError:  # only then is it worth looking for handles
+        pass
+    args = [_as_argument(each, conventions) for each in args]
+    named = {name: _as_argument(each, conventions) for name, each in named.items()}
+    converted = typed_call_data(args, named) if conventions.typed else to_sendable([args, named])
+    plain, places, handles = split_handles(cast("list[object]", converted))
+    cast("dict[object, object]", plain[1])[PLACES_KEY] = places
+    return plain_data.encode(plain), handles
+
+
+def _as_argument(value: object, conventions: Conventions) -> object:
+    """Export a function or a generator. Deeper in the arguments, it could be a record's private hook."""
+    if isinstance(value, GENERATOR_TYPES):
+        return exported_generator(value, None, conventions.errors)
+    is_function = inspect.isfunction(value) or inspect.ismethod(value) or inspect.isbuiltin(value)
+    return exported(value, errors=conventions.errors) if is_function or isinstance(value, partial) else value
+
+
+async def call_over_rpc(
+    target: Client, method: str, arguments: bytes, handles: Sequence[object], conventions: Conventions
+) -> Reply:
+    """Send an encoded call, and return its reply."""
     end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
     if type(end) is LocalCap and isinstance(end.server, LocalExports):
         fields = await end.server.call_here(method, arguments)
+        result = cast("bytes", fields.get("result", b""))
+        reply: Reply = _LocalReply(result, fields.get("raised", ""), fields.get("message", ""))
     else:
+        callee = HostObject(hook_of(target))
         try:
-            reply = await HostObject(hook_of(target)).call(method=method, arguments=arguments)
+            if handles:
+                sent = cast("list[HostObject]", await capabilities_of(handles, conventions))
+                reply = await callee.call(method=method, arguments=arguments, handles=sent)
+            else:
+                reply = await callee.call(method=method, arguments=arguments)
         except UnimplementedError as error:
-            raise UnimplementedError(
-                f"{error}; if the capability has a schema, pass its class to `get` or `capability`"
-            ) from None
-        fields = {"result": reply.result, "raised": reply.raised, "message": reply.message}
-    if raised := fields.get("raised"):
-        raise _ERRORS.get(raised, RemoteError)(explained(fields.get("message", "")))
+            raise not_an_object(error) from None
+    if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
+        raise TypeError(
+            "the receiver of this call cannot take a handle: it is a component, or it or a node on the way "
+            "needs wetware 0.4"
+        )
+    return reply
+
+
+async def outcome_of(reply: Reply, method: str, conventions: Conventions) -> object:
+    """Return the result in a reply, or raise its exception."""
+    raised = reply.raised
+    content = reply.result
+    if raised and not content:
+        raise builtin_error(raised, explained(reply.message))
+    steps = _reading(reply, bytes(content), conventions, is_extended=bool(raised))
     try:
-        result = await in_steps(decoding(bytes(fields["result"])), len(fields["result"]))
-        return await in_steps(receiving(opened(result)), len(fields["result"])) if is_typed else result
-    except ValueError as error:  # it must not pass for the function's own error
-        raise RemoteError(f"the result of {method} is invalid: {error!s:.200}") from None
+        # A guest blocks only itself.
+        value = finish(steps) if _IS_GUEST else await in_steps(steps, len(content))
+    except (TypeError, ValueError, RecursionError) as error:  # it must not pass for the function's own error
+        if _IS_GUEST and isinstance(error, TypedValueError):  # such as for a missing library
+            raise
+        raise RemoteError(f"the result of {method or 'the function'} is invalid: {error!s:.200}") from None
+    if raised and raised != HAS_HANDLES:
+        try:
+            raise cast("Exception", value)
+        finally:
+            del value  # its traceback refers to this frame, and the cycle would keep the proxy alive
+    return value
 
 
-PLAIN_CALLS: Final = (PlainClient.__call__, _call)
-"""The functions whose coroutines a `PlainClient` returns."""
+def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_extended: bool) -> Steps[object]:
+    """Return the result or the exception in a reply; `host_object.capnp` describes an extended one."""
+    value = plain_data.decode(content) if _IS_GUEST else (yield from decoding(content))
+    kind = None
+    if is_extended:
+        match value:
+            case [str(name), _, places]:
+                kind = listed_class(name, conventions.errors)
+            case _:
+                raise ValueError("its reply is malformed")
+        if reply.raised != HAS_HANDLES and kind is None:
+            return builtin_error(reply.raised, reply.message)
+        yield from receiving_handles(value, places, reply.handles, conventions)
+        value = value[1]
+    if conventions.typed:
+        value = yield from receiving(opened(value), conventions.typed)
+    if kind is None or reply.raised == HAS_HANDLES:
+        return value
+    return (yield from rebuilding(kind, reply.message, value))
+
+
+async def _call(target: Proxy, method: str, /, *args: object, **named: object) -> object:
+    if (loop := target._other_loop()) is not None:  # noqa: SLF001 - of this file
+        call = _call(target, method, *args, **named)
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, loop))
+    conventions = target._conventions  # noqa: SLF001 - as above
+    reply = await call_over_rpc(target, method, *encode_call(args, named, conventions), conventions)
+    return await outcome_of(reply, method, conventions)
+
+
+ROUTE: Final[list[Route]] = [_call]
+"""The function that makes a proxy's calls. A guest has its own (`guest/host_objects.py`)."""

@@ -11,12 +11,15 @@ Invariants:
    caller learns only that the function failed. So it is with validation errors (`error_messages.py`).
 4. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
-5. At most `MAX_CONCURRENT_CALLS` calls per object run at a time; the others wait. The arguments of a call are
-   limited to `MAX_ARGUMENT_BYTES` bytes. Calls also wait while the decoded arguments of the running ones
-   exceed `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`).
+5. The arguments of a call are limited to `MAX_ARGUMENT_BYTES` bytes. In a host, calls to an object wait while
+   `MAX_CONCURRENT_CALLS` are running, or while the decoded arguments of the running ones exceed
+   `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`). A guest has its
+   own limits instead.
 6. Large arguments are decoded and checked in steps, at their sender's cost. Meanwhile, later calls to the
    same object wait, and so do that sender's calls to other exported objects.
 7. So it is with a large result. It is copied first, because the host's code could change it.
+8. A result exports only its handles (`handles.py`), or itself if it is a generator. They inherit the place of
+   their calls and the listed exceptions.
 """
 
 from __future__ import annotations
@@ -27,28 +30,39 @@ import logging
 import re
 import sys
 from collections.abc import Mapping
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 from contextvars import Context, ContextVar, copy_context
 from functools import lru_cache, partial
 from time import monotonic
 from types import FunctionType, coroutine
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, TypeVar
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
 from wetware.base.plain_steps import SMALL_BYTES, decoding, encode_or_copy
+from wetware.base.plain_values import to_sendable
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
 from wetware.base.typed_values.packing import pack
-from wetware.capnp.client import Client
+from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
-from wetware.schema.host_object_capnp import HostObject_Server
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.call_errors import checked_errors, fields_of
 from wetware.spawn.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.error_messages import shown_message
-from wetware.spawn.exports import PlainClient, TypedClient
+from wetware.spawn.generators import CLOSE, GENERATOR_TYPES, GeneratorSource
+from wetware.spawn.handles import (
+    HAS_HANDLES,
+    Conventions,
+    Unclaimed,
+    capabilities_of,
+    receiving_handles,
+    split_handles,
+    take_places,
+)
 from wetware.spawn.offered_methods import offered_methods
 from wetware.spawn.spec import capability_of
 from wetware.spawn.typed import (
@@ -59,8 +73,9 @@ from wetware.spawn.typed import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator
+    from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator, Sequence
 
+    from wetware.base.declared_fields import Declared
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Packed
     from wetware.capnp.wire.message_reader import Sender
@@ -74,6 +89,7 @@ __all__ = [
     "call_number",
     "called_by",
     "exported",
+    "exported_generator",
     "exported_method_names",
     "idempotency_key",
     "is_blocking_handle",
@@ -84,12 +100,16 @@ __all__ = [
 MAX_CONCURRENT_CALLS: Final = 64
 MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
-MAX_DECODED_BYTES: Final = 64 << 20
+_IS_GUEST: Final = sys.platform == "wasi"
+MAX_DECODED_BYTES: Final = sys.maxsize if _IS_GUEST else 64 << 20
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
 SLOW_CALL_SECONDS: Final = 0.2
 """The time for which a function may block the event loop without a warning."""
-_IS_GUEST: Final = sys.platform == "wasi"
+STALL_SECONDS: Final = 5.0
+"""The time for which a call may wait for an object's other calls without a warning."""
+_ARRIVAL_BYTES: Final = 512
+_OLD_CALLERS_MESSAGE: Final = "the function has run, but its result has a handle, which needs wetware 0.4"
 _clock: Final[Callable[[], float]] = float if _IS_GUEST else monotonic  # a guest blocks only itself
 
 _T = TypeVar("_T")
@@ -107,6 +127,9 @@ class Caller(Protocol):
 
     def view_of(self, held: Server) -> Client | Server:
         """Return the result of `called_by` for this caller, which is the same each time."""
+
+    def adopt(self, held: Client | Server) -> Client | Server:
+        """Return a capability whose functions are called like those of this caller's run or session."""
 
 
 def idempotency_key() -> str:
@@ -130,6 +153,8 @@ def exported(
     only: Collection[str] | None = None,
     max_calls: int | Mapping[str, int] | None = None,
     call_in: Literal["thread"] | None = None,
+    errors: Collection[type[Exception]] = (),
+    max_concurrent_calls: int | None = None,
 ) -> _ExportedObject:
     """Turn a function, an object, or a new instance of a class into a capability.
 
@@ -142,12 +167,35 @@ def exported(
             `PermissionError` in the guest.
         call_in: With "thread", synchronous methods run in threads, several at a time, unless a run has its
             own `call_in`. A worker needs that for blocking code, such as Django's ORM.
+        errors: Exception classes whose message and public fields reach the caller. They keep their class if
+            the caller lists them too.
+        max_concurrent_calls: The maximum number of running calls, of all holders together; further ones wait.
+            By default, that is 64 in a host, and unlimited in a guest.
 
     Raises:
         LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
             class requires constructor arguments.
     """
-    return _export(what, only, only=only, max_calls=max_calls, call_in=call_in)
+    limit = max_concurrent_calls
+    if limit is not None and (type(limit) is not int or limit < 1):
+        raise LocalError(f"max_concurrent_calls must be a whole number of at least 1, not {limit!r:.60}")
+    made = _export(what, only, only=only, max_calls=max_calls, call_in=call_in, max_threads=limit)
+    made.errors += checked_errors(errors)
+    if limit is not None:
+        made.share_slots(asyncio.Semaphore(limit))
+    return made
+
+
+def exported_generator(
+    generator: object, declared: Declared | None, errors: tuple[type[Exception], ...] = ()
+) -> _ExportedObject:
+    """Turn a generator into the capability behind a `Stream`. See `GeneratorSource` for `declared`."""
+    source = GeneratorSource(generator, declared)
+    made = _ExportedObject(source.methods(), ())
+    made.errors = errors
+    made.source = source
+    made.share_slots(asyncio.Semaphore(1))  # a running generator cannot be resumed or closed
+    return made
 
 
 def _export(
@@ -157,6 +205,7 @@ def _export(
     only: Collection[str] | None = None,
     max_calls: int | Mapping[str, int] | None = None,
     call_in: Literal["thread"] | None = None,
+    max_threads: int | None = None,
 ) -> _ExportedObject:
     """Like `exported`. A record also offers the `wanted` methods of its framework."""
     target = _instantiate_without_arguments(what) if inspect.isclass(what) else what
@@ -165,12 +214,12 @@ def _export(
             f"cannot grant a {type(target).__name__} here: pass it directly to wetware.run, a Sandbox or a "
             "BlockingClient, or use its async form from wetware.connect"
         )
-    if type(target) in (PlainClient, TypedClient):  # only its `__call__` would be found
+    if isinstance(target, Client) and not target.METHODS:  # of a proxy, only `__call__` would be found
         raise LocalError("cannot export a capability again: grant it as it is, or restrict it with `leash`")
     methods: dict[str, Callable[..., Any]] = {}
     if call_in not in (None, "thread"):
         raise LocalError(f'invalid call_in {call_in!r:.60}: use "thread", or pass it to the run')
-    threads = _ThreadCaller() if call_in else None
+    threads = _ThreadCaller(max_threads or MAX_CONCURRENT_CALLS) if call_in else None
     allowances = [] if max_calls is None else [UsageLimiter(max_calls, "calls")]
     if isinstance(own := capability_of(target), _ExportedObject):
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
@@ -195,7 +244,10 @@ def _export(
             "that could be called; to give a program plain data, use the `values` of a run, or arguments; "
             "to offer methods of a record's framework, name them in `exported(..., only=[...])`"
         )
-    return _ExportedObject(methods, allowances, threads=threads)
+    made = _ExportedObject(methods, allowances, threads=threads)
+    if isinstance(own, _ExportedObject):
+        made.take_options_of(own)
+    return made
 
 
 class _ThreadCaller:
@@ -203,11 +255,11 @@ class _ThreadCaller:
 
     call_in = "thread"
 
-    def __init__(self) -> None:
+    def __init__(self, max_threads: int) -> None:
         from concurrent.futures import ThreadPoolExecutor
 
-        self._pool = ThreadPoolExecutor(MAX_CONCURRENT_CALLS, "wetware-exported")
-        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self._pool = ThreadPoolExecutor(max_threads, "wetware-exported")
+        self._slots = asyncio.Semaphore(max_threads)
 
     async def call(self, function: Callable[[], object], charge: ExitStack) -> object:
         """Return a function's result, which may be awaitable. If cancelled, leave `charge` to its thread."""
@@ -271,7 +323,9 @@ def called_by(held: Client | Server, caller: Callable[[], Caller]) -> Client | S
     """Return a form of an exported object whose calls `caller()` makes. Return other capabilities as is."""
     if not isinstance(held, _ExportedObject):
         return held
-    return _ExportedObject(dict(held.functions), held.allowances, caller)
+    made = _ExportedObject(dict(held.functions), held.allowances, caller)
+    made.take_options_of(held)
+    return made
 
 
 def exported_method_names(held: Client | Server) -> Collection[str] | None:
@@ -287,10 +341,35 @@ def unlimited_functions(held: object) -> dict[str, object] | None:
     return dict(held.functions) if type(held) is _ExportedObject and not held.allowances else None
 
 
-class _ExportedObject(HostObject_Server):
-    """The RPC server for an exported object or function. A function is served as a method named ""."""
+class _Heritage(NamedTuple):
+    """What the handles that an object sends inherit from it. A reference to the object would be a cycle."""
 
-    __slots__ = ("_caller", "_context", "_decoded", "_methods", "_semaphore", "allowances", "threads")
+    errors: tuple[type[Exception], ...]
+    threads: _ThreadCaller | None
+    caller: Callable[[], Caller] | None
+
+    def adopt(self, held: Client | Server) -> Client | Server:
+        if isinstance(held, _ExportedObject) and (self.errors or self.threads):
+            # A copy, because the object may have been granted elsewhere, with other options.
+            heir = _ExportedObject(dict(held.functions), held.allowances, None, held.threads or self.threads)
+            heir.take_options_of(held)
+            heir.errors += tuple(kind for kind in self.errors if kind not in held.errors)
+            held = heir
+        return held if self.caller is None else self.caller().adopt(held)
+
+
+class _ExportedObject(HostObject_Server):
+    """The RPC server for an exported object or function. A function is served as a method named "".
+
+    Attributes:
+        errors: The listed exception classes.
+        source: The generator, if this object is behind a stream.
+    """
+
+    __slots__ = (
+        *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots"),
+        *("allowances", "errors", "source", "threads"),
+    )
 
     HANDOFF = True
 
@@ -305,21 +384,48 @@ class _ExportedObject(HostObject_Server):
         self._methods = methods
         self.allowances = allowances
         self._context = copy_context()
-        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        # In an actor, the call that would wake the waiting ones could never start.
+        self._semaphore = asyncio.Semaphore(sys.maxsize if _IS_GUEST else MAX_CONCURRENT_CALLS)
+        self._shares_slots = False
         self._decoded: DecodedArguments | None = None  # most objects never get a large call
+        self.errors: tuple[type[Exception], ...] = ()
+        self.source: GeneratorSource | None = None
+
+    def share_slots(self, slots: asyncio.Semaphore) -> None:
+        """Bound the running calls of this object and of its later copies together."""
+        self._semaphore = slots
+        self._shares_slots = True
+
+    def take_options_of(self, original: _ExportedObject) -> None:
+        """Make this object a copy of another one, apart from its methods and the place of their calls."""
+        self.errors = original.errors
+        self.source = original.source
+        if original._shares_slots:
+            self.share_slots(original._semaphore)
+
+    def _describe_handle(self) -> list[object]:
+        return ["object" if self.source is None else "stream"]
+
+    def released(self) -> None:
+        if self.source is not None and self.source.is_open:
+            self.source.is_open = False  # the end of the next call releases this object again
+            # As a call, so that the generator's `finally` runs where its other code has run.
+            HostObject(hook_of(self)).call(method=CLOSE, arguments=b"[[],{}]")
 
     @property
     def functions(self) -> Mapping[str, Callable[..., Any]]:
         """The exported methods, by name."""
         return self._methods
 
-    async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
+    async def call(
+        self, *, method: str, arguments: Any, number: str, handles: Sequence[Client] = (), context: Any
+    ) -> Any:
         if (caller := getattr(context, "tag", None)) is not None and self._caller is None:
             # With this object's own limits, one run's waiting calls would hold up all other runs.
             return await caller.view_of(self).call(
-                method=method, arguments=arguments, number=number, context=context
+                method=method, arguments=arguments, number=number, handles=handles, context=context
             )
-        return await self.in_own_context(self.invoke(method, arguments, number, context))
+        return await self.in_own_context(self.invoke(method, arguments, number, context, handles))
 
     def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
         """Run `handler` in a copy of the `contextvars` context of its `Caller`, or else of the export.
@@ -329,7 +435,9 @@ class _ExportedObject(HostObject_Server):
         context = self._context if self._caller is None else self._caller().context
         return run_in_context(context.copy(), handler)
 
-    async def invoke(self, method: str, arguments: Any, number: str, call: object = None) -> Any:
+    async def invoke(
+        self, method: str, arguments: Any, number: str, call: object = None, handles: Sequence[Client] = ()
+    ) -> Any:
         """Call a method in the current context, and return the fields of the reply."""
         function = self._methods.get(method)
         if function is None:
@@ -339,11 +447,9 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes as JSON"))
         sender: Sender | None = getattr(call, "sender", None)
         caller, has_started, has_run = self.threads if self._caller is None else self._caller(), False, False
-        if QUEUES:  # the calls that hold the semaphore may only be waiting behind a large one
-            with postponing_cancellation(call):
-                await self._semaphore.acquire()
-        else:
-            await self._semaphore.acquire()  # before decoding, which can multiply the size of a call by 40
+        # Before decoding, which can multiply the size of a call by 40.
+        await (self._wait_for_slot(function, call) if self._semaphore.locked() else self._semaphore.acquire())
+        is_typed = False
         try:
             try:
                 declaration = signature_and_hints(function)
@@ -351,8 +457,8 @@ class _ExportedObject(HostObject_Server):
                 must_wait = (QUEUES and Place.is_taken(sender)) or (
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
-                if must_wait or len(arguments) > SMALL_BYTES:
-                    steps = _reading(function, arguments)
+                if must_wait or len(arguments) > SMALL_BYTES or handles:
+                    steps = _reading(function, arguments, handles, self._conventions)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = sent = plain_data.decode(bytes(arguments))
@@ -371,7 +477,8 @@ class _ExportedObject(HostObject_Server):
             except (TypeError, ValueError) as error:
                 return _error_reply(TypeError(shown_message(error)))
             has_started = True
-            if number:
+            # An object that a job's call has created would otherwise see that key in all its own calls.
+            if number or (self.source is None and _idempotency_key.get()):
                 _idempotency_key.set(number)
             if caller is None:
                 started, result = _clock(), function(*args, **kwargs)
@@ -392,20 +499,72 @@ class _ExportedObject(HostObject_Server):
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 return {"result": plain_data.encode_converted(result)}
-            if is_typed:
-                copied = encode_or_copy(pack(result, declaration.result).sealed(), is_converted=True)
-            else:
-                copied = encode_or_copy(result, declaration.result)
-            if isinstance(copied, bytes):
-                return {"result": copied}
+            declared = declaration.result if self.source is None else self.source.declared
+            fields: dict[str, object] = {}
+            try:
+                if is_typed:
+                    copied = encode_or_copy(pack(result, declared).sealed(), is_converted=True)
+                else:
+                    copied = encode_or_copy(result, declared)
+            except LocalError:  # only then is it worth looking for handles
+                if getattr(function, "refuses_typed", False) is True:
+                    raise
+                if isinstance(result, GENERATOR_TYPES):
+                    result = exported_generator(result, declared)
+                copied, sent = await self._extended("", result, declared, is_typed=is_typed)
+                fields = {"raised": HAS_HANDLES, "message": _OLD_CALLERS_MESSAGE, "handles": sent}
             del args, kwargs, result  # only the copy is charged
-            with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
-                return {"result": await in_steps_for(call, *copied)}
+            fields["result"] = copied if isinstance(copied, bytes) else await self._encode(copied, call)
+            return fields  # noqa: TRY300 - encoding can fail too
         except Exception as error:  # noqa: BLE001 - the function may raise anything
             call_in = getattr(caller or getattr(function, "__self__", None), "call_in", None)  # or of `Tools`
+            if has_started and not has_run and isinstance(error, self.errors):
+                try:
+                    return await self._listed_error_reply(error, call, is_typed=is_typed)
+                except Exception as problem:  # noqa: BLE001 - so may the exception's fields
+                    return _error_reply(_error_for_guest(problem, call_in, has_started=True, has_run=True))
             return _error_reply(_error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
         finally:
             self._semaphore.release()
+
+    async def _wait_for_slot(self, function: object, call: object) -> None:
+        """Wait until fewer calls are running, and warn if that takes long."""
+        name = getattr(function, "__qualname__", "a function")
+        timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_of_stall, name)
+        if self._shares_slots:  # its owner has chosen the limit
+            timer.cancel()
+        try:
+            # The calls that hold the semaphore may only be waiting behind a large one.
+            with postponing_cancellation(call) if QUEUES else nullcontext():
+                await self._semaphore.acquire()
+        finally:
+            timer.cancel()
+
+    def _conventions(self, *, is_typed: bool) -> Conventions:
+        heritage = _Heritage(self.errors, self.threads, self._caller)
+        return Conventions(is_typed or None, self.errors, heritage.adopt if any(heritage) else None)
+
+    async def _extended(
+        self, name: str, value: object, declared: Declared | None, *, is_typed: bool
+    ) -> tuple[bytes | tuple[Steps[bytes], int], list[Client | Server]]:
+        """Return `encode_or_copy` of an extended reply (`host_object.capnp`), and its capabilities."""
+        converted = pack(value, declared).sealed() if is_typed else to_sendable(value, declared=declared)
+        plain, places, handles = split_handles([name, converted])
+        copied = encode_or_copy([*plain, places], is_converted=True)
+        return copied, await capabilities_of(handles, self._conventions(is_typed=is_typed))
+
+    async def _listed_error_reply(self, error: Exception, call: object, *, is_typed: bool) -> object:
+        kind = next(base for base in type(error).__mro__ if base in self.errors)
+        fields = fields_of(error, kind, is_typed=is_typed)
+        copied, handles = await self._extended(kind.__name__, fields, None, is_typed=is_typed)
+        result = copied if isinstance(copied, bytes) else await self._encode(copied, call)
+        return {**_error_reply(error), "result": result, "handles": handles}
+
+    async def _encode(self, copied: tuple[Steps[bytes], int], call: object) -> bytes:
+        """Encode the copy of a large result in steps, at the caller's cost."""
+        sender: Sender | None = getattr(call, "sender", None)
+        with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
+            return await in_steps_for(call, *copied)
 
     def _held_arguments(self) -> DecodedArguments:
         self._decoded = self._decoded or DecodedArguments()
@@ -432,6 +591,17 @@ def _warn_of_blocking(name: str) -> None:
     )
 
 
+@lru_cache(1024)  # once for each function
+def _warn_of_stall(name: str) -> None:
+    _log.warning(
+        "a call of the host function %s has waited for %g s, because %d calls of its object are running. If "
+        "those wait for a later call, they never end: pass a higher max_concurrent_calls to `exported`",
+        name,
+        STALL_SECONDS,
+        MAX_CONCURRENT_CALLS,
+    )
+
+
 def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, has_run: bool) -> Exception:
     """Return the error that a guest may see, and log any other."""
     if isinstance(error, REPORTED_ERRORS) and not has_run:
@@ -454,17 +624,30 @@ def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, ha
 
 
 def _reading(
-    function: Callable[..., Any], arguments: bytes | memoryview
+    function: Callable[..., Any],
+    arguments: bytes | memoryview,
+    handles: Sequence[Client],
+    conventions: Callable[..., Conventions],
 ) -> Steps[tuple[Arguments, int, bool]]:
     """Return a call's checked arguments, their memory beyond their message, and whether it is typed."""
     sent = yield from decoding(arguments)
     size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
     packed = take_shape(sent)
+    unclaimed: list[Unclaimed] = []
+    if (places := take_places(sent)) is not None:
+        inherited = conventions(is_typed=packed is not None)
+        yield from receiving_handles(sent, places, handles, inherited, None if _IS_GUEST else unclaimed)
     converted, built = (
         yield from _reading_typed(function, packed)
         if packed
         else with_built_size(converting_arguments(function, sent))
     )
+    if not all(each.is_claimed for each in unclaimed):
+        raise TypeError(
+            "the host's function does not take a handle there: its parameter needs a type hint such as "
+            "`wetware.Proxy` or `Callable`"
+        )
+    built += len(unclaimed) * _ARRIVAL_BYTES
     return converted, max(0, size + built - len(arguments)), packed is not None
 
 

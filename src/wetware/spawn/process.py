@@ -22,12 +22,14 @@ from wetware.capnp.rpc.stream import drained
 from wetware.errors import BrokenError
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.exports import Exports, PlainClient
+from wetware.spawn.exports import Exports, Proxy
+from wetware.spawn.handles import BUILDERS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from wetware.capnp.client import Client
+    from wetware.process.reasons import ExitReason
 
 __all__ = ["CHUNK_BYTES", "Input", "Output", "ProcessCapability", "ProcessHandle", "client_of"]
 
@@ -52,6 +54,7 @@ class ProcessCapability(ProcessClient):
     __slots__ = ("_ask",)
 
     _ask: RequestRunner
+    _handle_kind = "process"
 
     @classmethod
     def wrap(cls, process: ProcessClient, ask: RequestRunner) -> Self:
@@ -61,7 +64,7 @@ class ProcessCapability(ProcessClient):
         return made
 
     @overload
-    async def __call__(self) -> PlainClient: ...
+    async def __call__(self) -> Proxy: ...
     @overload
     async def __call__(self, kind: type[C]) -> C: ...
     async def __call__(self, kind: type[C] | None = None) -> Client | C:
@@ -78,7 +81,7 @@ class ProcessCapability(ProcessClient):
         offered: Client = response.capability
         if kind is None and response.is_exports:
             return offered._as(Exports)  # noqa: SLF001 - as above
-        return offered._as(PlainClient if kind is None else kind)  # noqa: SLF001 - as above
+        return offered._as(Proxy if kind is None else kind)  # noqa: SLF001 - as above
 
 
 class Input:
@@ -153,6 +156,8 @@ class ProcessHandle:
         stderr: The process's standard error.
     """
 
+    _handle_kind = "process"
+
     def __init__(self, process: ProcessClient, ask: RequestRunner = _without_timeout) -> None:
         self._ask = ask
         self.client = ProcessCapability.wrap(process, ask)
@@ -214,7 +219,7 @@ class ProcessHandle:
         return response.offset, bytes(response.content), response.ended
 
     @overload
-    async def bootstrap(self) -> PlainClient: ...
+    async def bootstrap(self) -> Proxy: ...
     @overload
     async def bootstrap(self, kind: type[C]) -> C: ...
     async def bootstrap(self, kind: type[C] | None = None) -> Client | C:
@@ -229,6 +234,21 @@ class ProcessHandle:
         with contextlib.suppress(BrokenError):  # the process's node is lost or unresponsive
             await self.kill()
             await self.monitor()
+
+
+class ReceivedProcess(ProcessHandle):
+    """A process that a host has received in a call."""
+
+    capability = ProcessHandle.bootstrap
+
+    async def monitor(self) -> ExitReason:
+        """Wait until the process has ended and its resources are released; returns the exit reason."""
+        from wetware.spawn.process_info import reason_of  # guests have their own class
+
+        return reason_of((await self.client.reason()).reason, "")
+
+
+BUILDERS["process"] = lambda arrival: ReceivedProcess(ProcessClient(hook_of(arrival.capability)))
 
 
 def client_of(process: ProcessHandle | ProcessClient | Process_Server) -> ProcessClient | Process_Server:

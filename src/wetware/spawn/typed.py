@@ -42,6 +42,7 @@ from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.spawn.decorated import open_signature, supplied_names
+from wetware.spawn.handles import handle_as
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -318,7 +319,11 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
         if (meant := unaliased(kind)) is not kind:
             return (yield from _convert_to_type(value, meant, name))
         raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
-    if type(value) not in _PLAIN_TYPES:  # from a typed call
+    if type(value) not in _PLAIN_TYPES:  # from a typed call, or a handle
+        if hasattr(type(value), "_handle_kind"):
+            if (handle := handle_as(value, concrete, inner)) is None:
+                raise _type_error(value, kind, name)
+            return handle
         if isinstance(value, _COLLECTION_TYPES) and _holds_items(value, concrete):
             return (yield from _convert_collection(value, concrete, inner, name))
         if type(value) is concrete or _is_subtype(value, concrete):
@@ -731,4 +736,5 @@ def _rebuilt(kind: type, fields: Mapping[str, object], name: str) -> object:
 
 def _type_error(value: Any, kind: Any, name: str) -> TypeError:
     wanted = kind.__name__ if isinstance(kind, type) and not typing.get_args(kind) else str(kind)
-    return TypeError(f"{name} must be {wanted}, not {class_name(value)}")
+    found = "a handle" if hasattr(type(value), "_handle_kind") else class_name(value)
+    return TypeError(f"{name} must be {wanted}, not {found}")

@@ -39,7 +39,7 @@ class MethodServer(HostObject_Server):
         self._methods = methods
 
     async def call(
-        self, *, method: str, arguments: memoryview, number: str, context: object
+        self, *, method: str, arguments: memoryview, number: str, handles: object, context: object
     ) -> HostObject_CallResults_Fields:
         try:
             if (function := self._methods().get(method)) is None:

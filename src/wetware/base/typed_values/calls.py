@@ -19,10 +19,15 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
 
-__all__ = ["IN_TYPED_SNIPPET", "encode_typed_call", "explained", "take_shape", "unpacking_arguments"]
+__all__ = ["IN_TYPED_SNIPPET", "encode_typed_call", "explained", "take_shape", "typed_call_data"]
+__all__ += ["unpacking_arguments"]
 
 IN_TYPED_SNIPPET: Final = [False]
 """In a guest, whether the latest snippet has the option, so that all its calls have it."""
+_REFUSALS: Final = frozenset(
+    {"keywords must be strings", *(f"the argument {key} is unknown, or is given twice" for key in (None, 0))}
+)
+"""What older functions and components say about the keyword of the shape, and about that of handles."""
 _NO_SHAPE: Final = plain_data.encode({None: None})
 
 
@@ -30,9 +35,14 @@ def encode_typed_call(positional: Sequence[object], named: Mapping[str, object])
     """Encode the arguments of a call. Raises `LocalError`."""
     if not named and SCALAR_TYPES.issuperset(map(type, positional)):  # a shortcut
         return b"[%b,%b]" % (plain_data.encode(positional), _NO_SHAPE)
+    return plain_data.encode(typed_call_data(positional, named))
+
+
+def typed_call_data(positional: Sequence[object], named: Mapping[str, object]) -> object:
+    """Return the arguments of a call with their shape, before they are encoded. Raises `LocalError`."""
     packed = pack([list(positional), named])
     cast("list[dict[object, object]]", packed.plain)[1][None] = packed.shape
-    return plain_data.encode(packed.plain)
+    return packed.plain
 
 
 def take_shape(sent: object) -> Packed | None:
@@ -56,6 +66,6 @@ def unpacking_arguments(
 
 def explained(message: str) -> str:
     """Return the error message of a typed call, with the cause if its receiver is too old."""
-    if message in ("keywords must be strings", "the argument None is unknown, or is given twice"):
+    if message in _REFUSALS:
         return "the receiver of this call does not support `typed`: upgrade it to wetware 0.4"
     return message

@@ -80,6 +80,8 @@ def _pack_column(values: Sequence[object], depth: int) -> _Column:
         return [list(islice(rest, len(each))) for each in lists], shape and ["list", shape]
     if kind is dict:
         return _pack_dictionaries(cast("Sequence[dict[object, object]]", values), depth + 1)
+    if conversion_of(kind) == "handle":  # a call takes it out of the plain data; anything else refuses it
+        return values, None
     if kind is Packed:
         packed = cast("Sequence[Packed]", values)
         return [each.plain for each in packed], _mixed(range(len(packed)), [each.shape for each in packed])
@@ -232,6 +234,8 @@ def _meant(value: object, declared: Declared | None) -> object:
 def _may_have_fields(value: object) -> bool:
     if isinstance(value, Enum | EnumMember):
         return _may_have_fields(value.value)
+    if _conversion(value) == "handle":
+        return False
     name = scalars.full_name(type(value))
     is_number = name.startswith("numpy.") and getattr(value, "shape", None) == () and name != "numpy.ndarray"
     return not (type(value) in SCALAR_TYPES or name in scalars.SPLITTERS or is_number)

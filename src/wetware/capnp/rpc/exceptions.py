@@ -30,6 +30,7 @@ from wetware.errors import (
 __all__ = [
     "EXCEPTION_KINDS",
     "FIRST_CALL_WITH_DETAILS",
+    "FIRST_CALL_WITH_HANDLES",
     "MAX_DETAILS_BYTES",
     "MAX_REASON_LENGTH",
     "UNTRUSTED_DETAILS",
@@ -57,6 +58,8 @@ UNTRUSTED_DETAILS: Final = "wetware|untrusted"
 """Replaces a guest's details. With empty ones, a peer of 0.2.0 would derive a code from the message."""
 FIRST_CALL_WITH_DETAILS: Final = 1 << 40
 """A guest's direct calls from this number on get NUL and the details after a reason. Older guests use 1."""
+FIRST_CALL_WITH_HANDLES: Final = 1 << 41
+"""From this number on, the guest takes an extended reply over its connection (`host_object.capnp`)."""
 _MAX_NAME_LENGTH: Final = 64
 _MAX_AMOUNT: Final = 1 << 64
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
-from wetware.spawn.exports import PlainClient
+from wetware.spawn.exports import Proxy
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class Store:
         return (await self.capability.set(id=name, cap=offered_capability(capability))).version
 
     @overload
-    async def get(self, name: str) -> PlainClient: ...
+    async def get(self, name: str) -> Proxy: ...
     @overload
     async def get(self, name: str, kind: type[C]) -> C: ...
     async def get(self, name: str, kind: type[C] | None = None) -> Client | C:
@@ -92,7 +92,7 @@ class Store:
             BrokenError: the provider of the capability is gone.
         """
         found = (await self.capability.get(id=name)).cap
-        return found._as(PlainClient if kind is None else kind)  # noqa: SLF001 - clients are cast with `_as`
+        return found._as(Proxy if kind is None else kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:
         """Delete an entry if it has this version, and return whether it was deleted.

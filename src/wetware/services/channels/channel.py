@@ -35,6 +35,7 @@ from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
 from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
 from wetware.spawn.arguments import check_values
+from wetware.spawn.handles import BUILDERS, Arrival
 from wetware.spawn.received_values import as_declared, received
 
 if TYPE_CHECKING:
@@ -48,6 +49,8 @@ __all__ = ["Channel", "ChannelClosedError", "Selected", "select"]
 
 T = TypeVar("T")
 _PLAIN_KINDS = (dict, list, tuple, int, float, bool)
+_NAMED_KINDS = {kind.__name__: kind for kind in (str, bytes, object, *_PLAIN_KINDS)}
+"""The types of values that a channel keeps when it is passed in a call. A type hint can name any other."""
 _MAX_PLAIN_BYTES = 1 << 20
 """Plain data is decoded in one step, which blocks the receiver and can multiply its size."""
 _TYPED_MARK = b"T"
@@ -73,6 +76,8 @@ class Channel(Generic[T]):
     """
 
     __slots__ = ("_hint", "_receiver", "_typed", "_uses_basic_receive", "capability", "kind")
+
+    _handle_kind = "channel"
 
     def __init__(self, capability: Client | Server, kind: type[T], *, typed: Typed = None) -> None:
         if typed is not None:
@@ -255,6 +260,10 @@ class Channel(Generic[T]):
         """Return a handle that can only send and close."""
         return Channel(self.capability.new_send_closer().send_closer, self._hint, typed=self._typed)
 
+    def _describe_handle(self) -> list[object]:
+        name = getattr(self.kind, "__name__", "")
+        return ["channel", name if _NAMED_KINDS.get(name) is self.kind else "object", bool(self._typed)]
+
     # --- values ---
     def _check_value_type(self, value: Any) -> Any:
         if self._typed:
@@ -309,6 +318,22 @@ class Channel(Generic[T]):
         if issubclass(kind, StructReader):
             return cast("T", value.as_struct(kind))
         return cast("T", value)
+
+
+def _build_channel(arrival: Arrival) -> Channel[object]:
+    """Return a received channel. The receiver's type hint decides before the sender's description."""
+    kind: type[object]
+    match arrival.details:
+        case [str(name), bool(is_typed)] if name in _NAMED_KINDS:
+            kind = _NAMED_KINDS[name]
+        case _:
+            kind, is_typed = object, False
+    if arrival.hints and arrival.hints[0] not in (object, Any):
+        kind = cast("type[object]", arrival.hints[0])
+    return Channel(arrival.capability, kind, typed=is_typed or None)
+
+
+BUILDERS["channel"] = _build_channel
 
 
 def _checked_size(content: bytes) -> bytes:

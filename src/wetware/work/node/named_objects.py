@@ -28,6 +28,7 @@ from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.server import CapStoreServer
 from wetware.services.capstore.shared_names import WORKER_STOPPING
 from wetware.services.capstore.store import store_of
+from wetware.spawn.handles import take_places
 from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES
 from wetware.work.core.waiting import WaitingError
 
@@ -140,6 +141,7 @@ def _hashing_arguments(sent: bytes) -> Steps[bytes]:
 
     decoded = yield from decoding(sent)
     take_shape(decoded)  # that of a typed call depends on the order
+    take_places(decoded)  # and so do those of its handles
     return (yield from hashing(decoded))
 
 

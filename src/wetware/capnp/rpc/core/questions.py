@@ -52,11 +52,12 @@ __all__ = ["Question", "Questions"]
 class Questions:
     """The table of outgoing calls ("questions" in Cap'n Proto) of one connection."""
 
-    __slots__ = ("_connection", "_ids", "entries")
+    __slots__ = ("_connection", "_ids", "_refusal", "entries")
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._ids = IdAllocator()
+        self._refusal: WetwareError | None = None
         self.entries: dict[int, Question] = {}
 
     def send_call(
@@ -72,6 +73,8 @@ class Questions:
         connection = self._connection
         if connection.error is not None:
             return failed_answer(connection.error)
+        if self._refusal is not None:
+            return failed_answer(self._refusal)
         wire = connection.wire
         limits = connection.limits
         if content.caps or wire.queued_bytes > limits.send_bytes or len(self.entries) >= limits.questions:
@@ -256,6 +259,18 @@ class Questions:
         question.finished = True
         question.settle(None, UnimplementedError("the peer does not implement this message"))
         self._end(question)
+
+    def refuse_calls(self, refusal: WetwareError, interruption: WetwareError) -> None:
+        """Fail later calls with `refusal`, and cancel the open ones, which fail with `interruption`."""
+        self._refusal = refusal
+        for question in list(self.entries.values()):
+            if not (question.done or question.tail):
+                question.settle(None, interruption)
+                self.finish(question)
+
+    def allow_calls(self) -> None:
+        """Undo `refuse_calls`."""
+        self._refusal = None
 
     def disconnect(self, error: BaseException) -> None:
         """Fail all outgoing calls, because the connection has ended."""
