@@ -12,6 +12,7 @@ import sys
 import types
 from decimal import Decimal
 from pathlib import Path, PureWindowsPath
+from typing import Annotated
 
 import pydantic
 import pytest
@@ -295,3 +296,31 @@ def test_row_becomes_the_same_dictionary_as_its_original():
         database.row_factory = sqlite3.Row
         row = database.execute("select 'US' as country, 'NY' as state").fetchone()
     assert dict(received(pack(row))) == dict(row) == {"country": "US", "state": "NY"}
+
+
+@pytest.mark.slow
+def test_rows_of_sqlalchemy_arrive_with_plain_names():
+    sqlalchemy = pytest.importorskip("sqlalchemy", reason="`make.py integration` installs it")
+    table = sqlalchemy.Table("t", sqlalchemy.MetaData(), sqlalchemy.Column("day", sqlalchemy.Date))
+    day = dt.date(2027, 1, 2)
+    engine = sqlalchemy.create_engine("sqlite://")
+    with engine.begin() as connection:
+        table.create(connection)
+        connection.execute(table.insert(), {"day": day})
+        row = connection.execute(table.select()).one()
+    engine.dispose()
+    for value in (row, row._mapping, row._asdict()):
+        assert received(sent(value))["day"] == received(pack(value))["day"] == day
+
+
+def test_model_that_would_change_on_its_way_is_refused():
+    class Price(pydantic.BaseModel):
+        amount: Annotated[Decimal, pydantic.PlainSerializer(str)]
+
+    class Cents(pydantic.BaseModel):
+        amount: Annotated[int, pydantic.AfterValidator(lambda amount: 100 * amount)]
+
+    with pytest.raises(TypedValueError, match="turns a Decimal into a str"):
+        pack(Price(amount=Decimal(19)))
+    with pytest.raises(TypedValueError, match=r"amount must be what Cents\(\) makes of it"):
+        received(sent(Cents(amount=5)), [Cents])

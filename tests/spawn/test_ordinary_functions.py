@@ -73,6 +73,14 @@ def if_false(function):
     return call
 
 
+def by_merging(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        return function(*args, **{"session": "own", **kwargs})
+
+    return call
+
+
 def capped(function):
     @functools.wraps(function)
     def call(*args, **kwargs):
@@ -111,7 +119,7 @@ class Shop:
         *(by_name(first), by_position(first), by_keyword(last), by_default(last), Shop().last),
         *(capped(by_position(first)), functools.partial(by_position(first))),
         *(functools.lru_cache(by_default(last)), by_keyword(optional)),
-        *(if_none(required), if_false(required)),
+        *(if_none(required), if_false(required), by_merging(required)),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):

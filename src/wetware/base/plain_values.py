@@ -92,7 +92,7 @@ def _keep_sent_fields(
     """Reduce the dump of a value to `sent_fields`, at every depth. See `convert_record`."""
     kind: type = type(value)
     if type(dumped) in _SCALAR_TYPES and not is_root_model(kind):
-        return dumped
+        return dumped if kind in _SCALAR_TYPES else rebuild(value, dumped)
     if dumped is value:
         return convert(value, declared=declared)
     if conversion_of(kind) in {"model", "dataclass"}:

@@ -111,6 +111,15 @@ def _tested_for_absence(node: ast.AST) -> ast.AST | None:
     return None
 
 
+def _keys_around(merged: ast.Dict, kwargs: str | None) -> tuple[set[str], set[str]]:
+    """Return the keys before and after `**kwargs` in a display such as `{"user": user, **kwargs}`."""
+    keys = [str(key.value) if isinstance(key, ast.Constant) else "" for key in merged.keys]
+    for at, (key, value) in enumerate(zip(merged.keys, merged.values, strict=True)):
+        if key is None and isinstance(value, ast.Name) and value.id == kwargs:
+            return set(keys[:at]), set(keys[at + 1 :])
+    return set(), set()
+
+
 @lru_cache(256)
 def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
     """Return what a wrapper adds when it calls one of these variables."""
@@ -139,6 +148,10 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
                 keywords |= {each.arg for each in node.keywords if each.arg}
             case ast.Call(ast.Attribute(ast.Name(name)), [ast.Constant(str(key)), *_]) if name == kwargs:
                 (tested if node in conditions else read).add(key)  # as by `get` or `pop`
+            case ast.Dict():
+                defaults, fixed = _keys_around(node, kwargs)
+                keywords |= defaults | fixed
+                tested |= defaults
             case ast.Compare(ast.Constant(str(key)), _, [ast.Name(name)]) if name == kwargs:
                 tested.add(key)
             case ast.Call(ast.Name(name)) if name in inner:

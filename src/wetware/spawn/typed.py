@@ -39,7 +39,7 @@ from wetware.base.plain_data import collision_counter
 from wetware.base.plain_values import to_sendable
 from wetware.base.steps import finish
 from wetware.base.typed_values.budget import Budget
-from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, is_bounded
+from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.spawn.decorated import open_signature, supplied_names
 from wetware.spawn.handles import handle_as
@@ -561,6 +561,13 @@ def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
 def _rebuild_model(record: Record, kind: type, name: str) -> Steps[object]:
     """Build a model whose unset fields are still unset."""
     model = yield from _build_model(record.__plain__(), kind, name)
+    for field, (key, _) in sent_fields(kind).items():
+        own = getattr(model, field, None)
+        item = record.__plain__().get(key, own)
+        # A validator that scales or hashes would apply twice. NaN differs from itself.
+        is_simple = type(own) in _SCALAR_TYPES or full_name(type(own)) in SPLITTERS
+        if is_simple and type(own) is type(item) and own != item and own == own:  # noqa: PLR0124
+            raise TypeError(f"{name}.{key} must be what {kind.__name__}() makes of it: send a dictionary")
     unset = set(unset_keys(record))
     yield len(unset) // _SCALARS_PER_VALUE
     if given := fields_set(model):

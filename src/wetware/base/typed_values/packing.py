@@ -85,6 +85,8 @@ def _pack_column(values: Sequence[object], depth: int) -> _Column:
     if kind is Packed:
         packed = cast("Sequence[Packed]", values)
         return [each.plain for each in packed], _mixed(range(len(packed)), [each.shape for each in packed])
+    if issubclass(kind, str) and scalars.full_name(kind).startswith("sqlalchemy."):  # the names of columns
+        return [*map(str.__str__, cast("Sequence[str]", values))], None
     split = _splitter_of(kind)
     headers, parts = zip(*[split(each) or _refuse(each) for each in values], strict=True)
     return _pack_groups(parts, headers, depth + 1)
@@ -130,7 +132,7 @@ def _pack_dictionaries(rows: Sequence[dict[object, object]], depth: int) -> _Col
         return copies, ["fields", shapes] if shapes else None
     plain_keys, key_shape = _pack_column(keys, depth)
     items, shape = _pack_column([item for row in rows for item in row.values()], depth)
-    pairs = zip(map(restore_key, plain_keys) if key_shape else keys, items, strict=True)
+    pairs = zip(map(restore_key, plain_keys) if key_shape else plain_keys, items, strict=True)
     try:
         copies = [dict(islice(pairs, len(row))) for row in rows]
     except TypeError:
@@ -182,9 +184,8 @@ def _conversion(value: object) -> str | None:
 
 def _fields_of_row(value: object) -> tuple[str, ...] | None:
     if _conversion(value) == "row" or (isinstance(value, tuple) and hasattr(value, "_fields")):
-        return tuple(
-            value._fields if hasattr(value, "_fields") else cast("Mapping[str, object]", value).keys()
-        )
+        names = value._fields if hasattr(value, "_fields") else cast("Mapping[str, object]", value).keys()
+        return tuple(map(str.__str__, names))  # SQLAlchemy has subclasses
     return None
 
 
@@ -251,6 +252,13 @@ def _unset_keys_of(record: object) -> Sequence[str]:
 
 def _like(original: object, parts: object, record: object = None) -> object:
     """Return the selected items or fields of a container or a record, as a value that stands for it."""
+    if type(parts) in SCALAR_TYPES:  # from a model's serializer
+        if parts is not None and scalars.full_name(type(original)) in scalars.SPLITTERS:
+            raise HintMismatchError(
+                f"a model's serializer turns a {type(original).__name__} into a {type(parts).__name__}: "
+                'give it `when_used="json"`, or send `model_dump()`'
+            )
+        return parts
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
     if isinstance(parts, dict) and not isinstance(original, dict):
