@@ -9,6 +9,9 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from node_fleet import WAIT_SECONDS
 
+from wetware.cli.work.function_table import FunctionTable
+from wetware.work.functions import FunctionState
+
 pytestmark = PYTHON_GUESTS
 
 START = """
@@ -130,3 +133,11 @@ def test_removing_an_empty_queue_named_functions_keeps_the_durable_functions(fle
     fleet.ww("function", "start", "--name", "april", str(program), code=0)
     fleet.ww("job", "rm", "functions", "--all", code=0)
     assert b"april" in fleet.ww("function", "ls", code=0).stdout
+
+
+def test_listing_omits_an_ended_timer_if_the_function_waits_for_something_else():
+    functions = [FunctionState("f", "waiting", until, stays=("a worker",)) for until in (1.0, 4e9)]
+    (table,) = FunctionTable(functions).output_blocks()
+    ended, pending = (row[2] for row in table.rows)
+    assert ended == "a worker"
+    assert pending.endswith("; a worker")

@@ -82,7 +82,7 @@ def _describe_waiting_reasons(function: FunctionState) -> str:
     found = [
         f"{to}: {what}" if to else f"an answer to {at}" for at, (to, what) in (function.asks or {}).items()
     ]
-    if function.until is not None:
+    if function.until is not None and (function.until > time.time() or not function.stays):
         found.append(format_duration(max(0.0, function.until - time.time())))
     where = ", in its process" if function.state == "running" else ""
     return "; ".join(
