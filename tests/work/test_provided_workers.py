@@ -21,6 +21,7 @@ from wetware.client.routing import STOP_WAIT_SECONDS
 from wetware.cluster import environment
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.sandbox import run
+from wetware.services.capstore.core import change_times
 from wetware.services.capstore.server import NodeCapStore
 from wetware.work.core import call_keys
 from wetware.work.core.records import AttemptHistory, RecordKey
@@ -104,6 +105,16 @@ async def test_only_a_handle_that_may_read_a_name_sees_its_absence():
         assert handle.seconds_without_provider("pay") < float("inf")
         assert handle.narrowed("other/").seconds_without_provider("pay") == float("inf")
         assert handle.narrowed(read=False).seconds_without_provider("pay") is None
+
+
+def test_tenant_cannot_make_a_node_forget_another_accounts_worker():
+    times = change_times.ChangeTimes()
+    others = ["cluster/pay", "tenants/ada/cluster/pay"]
+    for name in others:
+        times.record(name, 1.0)
+    for number in range(change_times.MAX_OTHER_NAMES + 1):
+        times.record(f"tenants/eve/{number}", 2.0)
+    assert [times.get(name, 0.0) for name in (*others, "tenants/eve/0")] == [1.0, 1.0, 0.0]
 
 
 @pytest.mark.slow

@@ -37,6 +37,7 @@ from wetware.schema.capstore_capnp import (
     VersionedStore_Server,
     VersionedStore_State,
 )
+from wetware.services.capstore.core.change_times import ChangeTimes
 from wetware.services.capstore.core.table import (
     ENTRY_QUOTA,
     MAX_NAME_BYTES,
@@ -125,7 +126,7 @@ class NodeCapStore(Generic[K]):
         self._timer: asyncio.TimerHandle | None = None
         self._sweeps = 0
         self._sweep_cursor = ""
-        self._changed_at: dict[str, float] = {}  # when each name's providers last changed, oldest first
+        self._changed_at = ChangeTimes()
         self._sharing_since = -math.inf
         self.is_stopping = False
 
@@ -230,11 +231,7 @@ class NodeCapStore(Generic[K]):
 
     def notify_watchers(self, name: str) -> None:
         """Wake the watchers of a changed entry, and restart the liveness checks of its provider."""
-        served = name.partition(WORKER_INFIX)[0]
-        self._changed_at.pop(served, None)
-        self._changed_at[served] = time.monotonic()
-        if len(self._changed_at) > _NODE_LIMITS[ENTRY_QUOTA]:
-            del self._changed_at[next(iter(self._changed_at))]
+        self._changed_at.record(name.partition(WORKER_INFIX)[0], time.monotonic())
         if (question := self._probes.pop(name, None)) is not None:
             question.cancel()
         for waiting, prefix in self._watching.items():
