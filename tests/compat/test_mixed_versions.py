@@ -26,7 +26,7 @@ from versions import (
 )
 from waiting import block_until, until
 
-from wetware import AsyncSandbox, Node
+from wetware import AsyncSandbox, Node, exported
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
 from wetware.base import plain_data
@@ -283,6 +283,32 @@ async def test_node_of_0_3_refuses_typed_values(tmp_path):
                 await (await client.jobs("queue")).use("item", typed=True, where=["host=*"])
             with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
                 await client.functions.start("def f(): return 2", typed=True)
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_guest_of_0_3_refuses_handles(tmp_path):
+    env = environment(checkout_or_skip(12), tmp_path)
+    ww(environment(ROOT, tmp_path), "whoami", "--id")
+    source = """
+import asyncio
+from wetware.guest import connect
+async with connect() as host:
+    await host.cap_store.set("apply", lambda function: print("ran"))
+    await visit()
+await login()
+"""
+    with NodeProcess(env, *LOOPBACK) as old:
+        async with client_of(old, tmp_path) as client:
+            node = await client.reached()
+
+            async def visit():
+                with pytest.raises(TypeError, match=r"cannot take a handle.*wetware 0\.4"):
+                    await (await node.cap_store.get("apply"))(print)
+
+            granted = {"visit": visit, "login": lambda: exported(print)}
+            result = await node.run(source, capabilities=granted, cap_store=True)
+    assert result.stdout == ""
+    assert "its result has a handle, which needs wetware 0.4" in result.stderr
 
 
 async def test_worker_refuses_a_node_that_would_never_call_it(tmp_path):
