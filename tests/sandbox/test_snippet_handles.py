@@ -5,7 +5,7 @@ import contextlib
 import sqlite3
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -16,6 +16,7 @@ from wetware.host import direct_calls
 
 pytestmark = PYTHON_GUESTS
 
+Callback = Callable[..., Awaitable[object]]
 MODES = pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 
 
@@ -41,7 +42,7 @@ class Shop:
     def sessions(self):
         return len(self._sessions)
 
-    def listen(self, listener: Callable):
+    def listen(self, listener: Callback):
         self._listeners.append(listener)
 
     async def announce(self, text):
@@ -142,7 +143,7 @@ async def test_callback_raises_between_steps_and_after_a_pause(node, isolation):
 async def test_call_that_outlasts_its_step_raises(node):
     calls = []
 
-    def start(callback: Callable):
+    def start(callback: Callback):
         calls.append(asyncio.ensure_future(callback()))
 
     source = """
@@ -215,7 +216,7 @@ def test_returned_handles_run_in_the_callers_thread(wrap):
             finally:
                 closed_in.append(threading.get_ident())
 
-    async def hand_over(callback: Callable):
+    async def hand_over(callback: Callback):
         return await callback(Table().count)
 
     granted = {"table": lambda: wrap(exported(Table())), "hand_over": hand_over}

@@ -9,7 +9,7 @@ import pickle
 import random
 import threading
 import weakref
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
 from decimal import Decimal
 from typing import Any
 
@@ -28,6 +28,7 @@ from wetware.spawn.call_errors import builtin_error
 from wetware.spawn.exports import encode_call
 from wetware.spawn.handles import MAX_HANDLES, Conventions
 
+Callback = Callable[..., Awaitable[object]]
 BOTH = pytest.mark.parametrize("typed", [None, True])
 
 
@@ -72,7 +73,7 @@ class Shop:
     def lines(self):
         yield from "abc"
 
-    async def each(self, callback: Callable):
+    async def each(self, callback: Callback):
         return await callback(21)
 
     def buy(self):
@@ -119,14 +120,23 @@ async def test_nothing_is_exported_implicitly(typed, caplog):
     for argument in (Session(), Session, [print], [Session().lines()]):
         with pytest.raises(LocalError):
             await proxy(accept, typed)(argument)
-    for result in (Session(), print, [Session().lines()], {"a": exported(print), "b": Session()}):
+    for result in (
+        Session(),
+        print,
+        [Session().lines()],
+        HostObject(hook_of(exported(print))),
+        {"a": exported(print), "b": Session()},
+    ):
         with pytest.raises(RemoteError, match="its result cannot be returned"):
             await proxy(lambda result=result: result, typed)()
     assert "a value of type Session" in caplog.text
 
 
 @BOTH
-@pytest.mark.parametrize("hint", [None, Any, object, str, list, list[Any], dict[str, Any], Session, User])
+@pytest.mark.parametrize(
+    "hint",
+    [None, Any, object, str, list, list[Any], dict[str, Any], Session, User, Callable, Callable[[int], bool]],
+)
 async def test_host_function_takes_a_handle_only_if_its_hint_says_so(hint, typed):
     calls = []
 
@@ -160,10 +170,10 @@ async def test_hint_chooses_the_class_of_a_handle():
         return bytes((await signer.sign(challenge=b"a")).signed)
 
     out = Channel.make(Decimal, 1, typed=True)
-    assert await proxy(use)(Stamp(), out.sender(), Session().lines()) == b"a!"
+    assert await proxy(use)(Proxy(Stamp()), out.sender(), Session().lines()) == b"a!"
     assert await out.receive() == Decimal(3)
     with pytest.raises(TypeError, match=r"lines must be .*, not a handle"):
-        await proxy(use)(Stamp(), out, out)
+        await proxy(use)(Proxy(Stamp()), out, out)
 
 
 async def test_returned_channel_keeps_its_type_also_behind_a_leash():
@@ -194,10 +204,10 @@ async def test_dropped_handle_releases_its_object_without_a_collection():
     made = weakref.WeakSet()
 
     class Holder:
-        def keep(self, callback: Callable):
+        def keep(self, callback: Callback):
             self.callback = callback
 
-        def fail(self, callback: Callable):
+        def fail(self, callback: Callback):
             raise OutOfStockError("tea", 1)
 
     def create():
@@ -220,7 +230,7 @@ async def test_dropped_handle_releases_its_object_without_a_collection():
 
 
 async def test_proxy_can_be_called_from_another_thread_and_loop():
-    def each(callback: Callable):
+    def each(callback: Callback):
         return asyncio.run(callback(threading.get_ident()))
 
     here = threading.get_ident()
@@ -364,6 +374,42 @@ async def test_stream_follows_its_reader_and_passes_on_its_error(source):
     assert (log, await collect(stream)) == ([0, "closed"], [])
 
 
+@pytest.mark.parametrize("leave", ["close", "fail"])
+async def test_stream_that_one_reader_has_broken_does_not_end_normally_for_another(leave):
+    first = await proxy(lambda: plain_source([]))()
+    second = await proxy(lambda: first)()
+    with contextlib.suppress(ValueError):
+        await (first.aclose() if leave == "close" else collect(first))
+    with pytest.raises(ValueError, match="has failed, or another reader has closed it"):
+        await anext(second)
+
+
+async def test_replies_of_a_callers_handle_are_checked_like_its_arguments():
+    async def total(lines: AsyncIterator[Decimal]):
+        return str(sum(await collect(lines)))
+
+    assert await proxy(total)(each for each in ("19", "4.90")) == "23.90"
+    with pytest.raises(RemoteError, match="has failed"):
+        await proxy(total)(each for each in [exported(print)])
+    kept = []
+
+    def keep(callback: Proxy):
+        kept.append(callback)
+
+    await proxy(keep)(lambda: "x" * host_objects.MAX_ARGUMENT_BYTES)
+    with pytest.raises(RemoteError, match="the result is larger than"):
+        await kept[0]()
+
+
+async def test_received_channel_refuses_another_loop():
+    def send(out: Channel[int]):
+        with pytest.raises(LocalError, match="only on the node's event loop"):
+            asyncio.run(out.send(1))
+        return "refused"
+
+    assert await proxy(send, call_in="thread")(Channel.make(int, 1)) == "refused"
+
+
 async def test_cancelled_read_never_looks_like_the_end():
     started = asyncio.Event()
 
@@ -404,12 +450,12 @@ async def test_returned_objects_and_streams_stay_in_threads():
     def idents():
         try:
             while True:
-                yield [threading.get_ident(), exported(ident)]
+                yield [threading.get_ident(), exported(ident), leash(ident)]
         finally:
             closed_in.append(threading.get_ident())
 
-    async for own, function in await proxy(idents, call_in="thread")():
-        assert threading.get_ident() not in (own, await function())
+    async for own, function, leashed in await proxy(idents, call_in="thread")():
+        assert threading.get_ident() not in (own, await function(), await leashed())
         break
     assert await until(lambda: closed_in) != [threading.get_ident()]
 
@@ -421,6 +467,26 @@ async def test_exception_that_both_sides_list_keeps_its_class_and_public_fields(
         await proxy(Shop(), typed, errors=[OutOfStockError]).buy()
     assert vars(caught.value) == {"left": Decimal(2) if typed else "2"}
     assert "hunter2" not in repr(caught.value)
+
+
+async def test_text_of_a_listed_exception_does_not_show_what_its_fields_hide():
+    @dataclasses.dataclass
+    class DeniedError(Exception):
+        user: User
+
+    class ExpiredError(Exception):
+        def __init__(self, token):
+            self._token = token
+
+    class BareError(Exception): ...
+
+    def fail(index: int):
+        raise [DeniedError(Account("ada")), ExpiredError("hunter2"), BareError(Account("ada"))][index]
+
+    for index, kind in enumerate([DeniedError, ExpiredError, BareError]):
+        with pytest.raises(kind) as caught:
+            await proxy(fail, errors=[kind])(index)
+        assert caught.value.args == (kind.__name__,)
 
 
 async def test_exception_that_one_side_lists_has_no_class(caplog):
@@ -534,6 +600,24 @@ async def test_approver_sees_a_placeholder_for_a_handle(typed):
     leashed = leash(Shop(), ask=lambda call: seen.append((call.arguments, call.named)) or True, typed=True)
     assert await Proxy(leashed, typed=typed).each(lambda number: number) == 21
     assert seen == [(("<handle 0>",), {})]
+
+
+async def test_leash_reads_a_returned_function_by_its_own_signature():
+    seen = []
+
+    def pay(amount: Decimal, password: str): ...
+
+    def login(name: str):
+        return exported(pay)
+
+    def approve(call):
+        seen.append(call.arguments)
+        return True
+
+    returned = await Proxy(leash(login, ask=approve, record=seen.append, typed=True))("ada")
+    await returned("4.90", "hunter2")
+    assert seen[-2] == (Decimal("4.90"), "hunter2")
+    assert str(seen[-1]) == "a returned function('4.90', …) -> None"
 
 
 # --- waiting calls

@@ -117,6 +117,26 @@ def test_tenant_cannot_make_a_node_forget_another_accounts_worker():
     assert [times.get(name, 0.0) for name in (*others, "tenants/eve/0")] == [1.0, 1.0, 0.0]
 
 
+async def test_call_with_a_stream_is_not_sent_again_to_the_next_worker(monkeypatch):
+    calls = []
+
+    class Lost(named_objects.HostObject_Server):
+        async def call(self, *, handles, **_):
+            calls.append(len(handles))
+            raise BrokenError("the worker is gone")
+
+    async def look_up(_self):
+        return named_objects.HostObject(named_objects.hook_of(Lost()))
+
+    monkeypatch.setattr(named_objects.NamedObject, "_look_up", look_up)
+    monkeypatch.setattr(named_objects, "POLL_INTERVAL_SECONDS", 0)
+    upload = wetware.Proxy(named_objects.NamedObject(None, NAME, lambda *_: "key", 1, repeats=True))
+    for rows in ([1], (row for row in [1])):
+        with pytest.raises(BrokenError):
+            await upload(rows)
+    assert calls == [0] * named_objects.MAX_CALL_ATTEMPTS + [1]
+
+
 @pytest.mark.slow
 async def test_keys_are_equal_in_attempts_and_retries_and_differ_otherwise(cluster):
     keys = []

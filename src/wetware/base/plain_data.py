@@ -106,9 +106,12 @@ def _to_json_value(value: object) -> object:
             f"a handle ({type(value).__name__.lstrip('_')}) is not plain data, and travels only in calls: "
             "grant it in `capabilities`, or send the capability's name in the `cap_store`"
         )
+    advice = _ADVICE.get(type(value).__name__, "")
+    if hasattr(type(value), "METHODS"):  # of a schema
+        advice = "; to pass this capability in a call, wrap it in `wetware.Proxy`"
     raise LocalError(
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
-        f"mappings{_ADVICE.get(type(value).__name__, '')}"
+        f"mappings{advice}"
     )
 
 

@@ -30,8 +30,6 @@ class Client:
     __slots__ = ("__weakref__", "_hook")
 
     _id: ClassVar[int] = 0
-    _handle_kind: ClassVar[str] = "object"
-    """Marks a class whose instances can travel in a call without a schema."""
     METHODS: ClassVar[Mapping[tuple[int, int], Any]] = {}
     """Maps (interface id, method number) to `runtime.MethodInfo`, including inherited methods."""
 

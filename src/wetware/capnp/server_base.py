@@ -25,9 +25,6 @@ class ServerBase:
     _wetware_cap: weakref.ref[Any]
     """The capability for this object, while one exists. Maintained by the RPC layer."""
 
-    _handle_kind: ClassVar[str] = "object"
-    """See `Client`."""
-
     METHODS: ClassVar[Mapping[tuple[int, int], tuple[str, Handler]]] = {}
     """Maps (interface id, method id) to (name for traces, handler), including inherited methods."""
 

@@ -28,6 +28,7 @@ import contextlib
 import hashlib
 import inspect
 import math
+import secrets
 import time
 from collections.abc import Collection, Mapping
 from copy import copy
@@ -45,7 +46,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.large_calls import in_steps_for
-from wetware.capnp.rpc.runner import Runner
+from wetware.capnp.rpc.runner import Runner, server_of
 from wetware.capnp.rpc.vat import local
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import converting_to_dict
@@ -201,6 +202,11 @@ def known_method_names(held: Client | Server) -> Collection[str] | None:
 
 def _functions_of(held: Client | Server) -> Mapping[str, Callable[..., object]]:
     return {} if exported_method_names(held) is None else cast("Any", held).functions
+
+
+def _function_of(crossing: Crossing, name: str) -> Callable[..., object] | None:
+    """Return the function that a call reaches, if it is in this program. It may be a returned object's."""
+    return _functions_of(server_of(crossing.target)).get(name)
 
 
 class Leash:
@@ -372,7 +378,9 @@ class Leash:
             name, arguments, size = yield from _decode_call(crossing, info, with_arguments=with_arguments)
         except (LimitError, FailedError) as error:
             if self._record is not None and info is not None:
-                self._record(self._new_call_record(info.name, ([], {}), error=str(error), done=False))
+                self._record(
+                    self._new_call_record(crossing, info.name, ([], {}), error=str(error), done=False)
+                )
             raise
         if self._rules.may_need_approval and not size:
             size = yield from measuring((name, arguments))
@@ -425,10 +433,10 @@ class Leash:
         """
         if not why and not self._dry_run:
             if self._record is not None:
-                self._in_flight[crossing] = self._new_call_record(*decoded, done=True)
+                self._in_flight[crossing] = self._new_call_record(crossing, *decoded, done=True)
             return None
         if self._record is not None:
-            self._record(self._new_call_record(*decoded, error=why, done=False))
+            self._record(self._new_call_record(crossing, *decoded, error=why, done=False))
         if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
             refused = {"raised": "PermissionError", "message": why}
             return _build_results(info, refused if why else {"result": plain_data.encode(None)})
@@ -458,8 +466,10 @@ class Leash:
                 if isinstance(ask.who, str):
                     answer = await local_approval_requests().ask(
                         ask.who,
-                        name or self._name,
-                        sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
+                        self._label(crossing, name),
+                        sanitize_positional(
+                            positional, _function_of(crossing, name), MAX_APPROVAL_VALUE_LENGTH
+                        ),
                         cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
                         by=self.by or program_name(),
                         requester=self,
@@ -492,7 +502,7 @@ class Leash:
         positional, named = arguments
         built = 0
         is_typed = self._is_typed or isinstance(arguments, _TypedArguments)
-        if is_typed and (function := self._functions.get(name)):
+        if is_typed and (function := _function_of(crossing, name)):
             steps = with_built_size(converting_arguments(function, arguments))
             try:
                 (args, kwargs), built = await in_steps_for(crossing.params, steps, size)
@@ -503,17 +513,23 @@ class Leash:
             named = {key: by_name[key] for key in named}
         with self._waiting.holding(built, crossing.params.sender):
             answer = callback(
-                LeashedCall(name or self._name, tuple(positional), named, done=False, began=time.time())
+                LeashedCall(
+                    self._label(crossing, name), tuple(positional), named, done=False, began=time.time()
+                )
             )
             return await answer if inspect.isawaitable(answer) else answer
 
+    def _label(self, crossing: Crossing, name: str) -> str:
+        """Return the name under which a call is shown. A returned function must not pass for this one."""
+        return name or (self._name if crossing.membrane is self._membrane else "a returned function")
+
     def _new_call_record(
-        self, name: str, arguments: Arguments, *, error: str = "", done: bool
+        self, crossing: Crossing, name: str, arguments: Arguments, *, error: str = "", done: bool
     ) -> LeashedCall:
         positional, named = arguments
         return LeashedCall(
-            name or self._name,
-            sanitize_positional(positional, self._functions.get(name)),
+            self._label(crossing, name),
+            sanitize_positional(positional, _function_of(crossing, name)),
             cast("Mapping[str, object]", sanitize(named)),
             error=error,
             done=done,
@@ -640,6 +656,8 @@ def _decode_call(
 def _identity_of(crossing: Crossing, info: MethodInfo | None, decoded: object) -> str:
     """Return a hash by which a repeated call gets an earlier answer. An array's `repr` omits most items."""
     if info is not None and info.interface_id == HostObject._id:  # noqa: SLF001 - of a generated class
+        if crossing.content.caps or not isinstance(crossing.membrane, LeashMembrane):
+            return secrets.token_hex()  # its text does not say which handles, or which returned object
         params = crossing.params.root(HostObject_CallParams)
         decoded = params.method, hashlib.blake2b(params.arguments).digest()
     return hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest()

@@ -17,11 +17,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import weakref
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
-from weakref import WeakKeyDictionary
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client, hook_of
@@ -69,7 +69,7 @@ class CallPlace:
 
     def __init__(self, call_in: CallIn, *, is_parallel: bool = False) -> None:
         slots = asyncio.Semaphore(MAX_PARALLEL_THREADS if is_parallel else 1)
-        self._new_step = partial(_Step, self.adopt, call_in, slots, is_parallel)
+        self._new_step = partial(_Step, weakref.ref(self), call_in, slots, is_parallel)
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
         self.current = self._between_steps = self._new_step(context, None)
@@ -128,7 +128,7 @@ class _Step:
 
     def __init__(
         self,
-        adopt: Callable[[Client | Server], Client | Server],
+        place: weakref.ref[CallPlace],
         call_in: CallIn,
         slots: asyncio.Semaphore,
         is_parallel: bool,
@@ -136,7 +136,7 @@ class _Step:
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
         context.run(WAITER.set, None)  # a run that a function starts has its own caller
-        self.adopt = adopt
+        self._place = place
         self.context, self.waiter, self.call_in = context, waiter, call_in
         self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
         # Ctrl-C can make a blocked thread drop a call, whose slot later steps would lack.
@@ -145,11 +145,15 @@ class _Step:
         self._pool: ThreadPoolExecutor | None = None
         self._awaited: set[asyncio.Future[None]] = set()
         # Weak, or the objects that a snippet has dropped would stay until the end of its step.
-        self._views: WeakKeyDictionary[Server, Client | Server] | None = None
+        self._views: weakref.WeakKeyDictionary[Server, Client | Server] | None = None
+
+    def adopt(self, held: Client | Server) -> Client | Server:
+        place = self._place()
+        return called_by(held, lambda: self) if place is None else place.adopt(held)
 
     def view_of(self, held: Server) -> Client | Server:
         if self._views is None:
-            self._views = WeakKeyDictionary()
+            self._views = weakref.WeakKeyDictionary()
         if held not in self._views:
             self._views[held] = called_by(held, lambda: self)
         return self._views[held]

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.declared_fields import conversion_of, declared_for, hints_of, sent_fields, written_hints
 from wetware.base.plain_values import to_sendable
-from wetware.base.typed_values.packing import pack
+from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError, RemoteError
 from wetware.spawn.typed import converting_each
@@ -86,8 +86,11 @@ def checked_errors(errors: Iterable[type[Exception]]) -> tuple[type[Exception], 
     return cast("tuple[type[Exception], ...]", listed)
 
 
-def fields_of(error: Exception, kind: type, *, is_typed: bool) -> list[object]:
-    """Return the converted arguments and fields of an exception, as an instance of its listed class."""
+def fields_of(error: Exception, kind: type, *, is_typed: bool) -> tuple[list[object], bool]:
+    """Return the converted arguments and fields of an exception, as an instance of its listed class.
+
+    Also return whether its text may be shown. By default, that is the `repr` of its constructor's arguments.
+    """
 
     def converted(value: object, declared: Declared | None) -> object:
         return pack(value, declared) if is_typed else to_sendable(value, declared=declared)
@@ -102,7 +105,12 @@ def fields_of(error: Exception, kind: type, *, is_typed: bool) -> list[object]:
     }
     # The arguments of its own constructor may include values that it keeps private.
     has_constructor = hasattr(type(error).__init__, "__code__")
-    return [None if has_constructor else converted(list(error.args), None), fields]
+    withheld = {id(value) for name, value in vars(error).items() if name not in fields}
+    is_harmless = all(
+        type(each) in SCALAR_TYPES and id(each) not in withheld for each in error.args
+    ) and not (has_constructor and len(error.args) > 1)
+    arguments = list(error.args) if is_harmless and not has_constructor else None
+    return [arguments, fields], is_harmless or hasattr(type(error).__str__, "__code__")
 
 
 def listed_class(name: str, errors: Iterable[type[Exception]]) -> type[Exception] | None:

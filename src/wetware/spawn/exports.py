@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast
 from wetware.base import plain_data
 from wetware.base.plain_steps import decoding
 from wetware.base.plain_values import to_sendable
-from wetware.base.steps import finish, in_steps
+from wetware.base.steps import finish
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained, typed_call_data
 from wetware.base.typed_values.envelope import opened
 from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of exported objects
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import ClosedError, LocalError, RemoteError, TypedValueError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.arguments import check_values
@@ -42,6 +43,7 @@ from wetware.spawn.handles import (
 from wetware.spawn.host_objects import exported, exported_generator
 from wetware.spawn.proxy_method import method_of
 from wetware.spawn.received_values import receiving
+from wetware.spawn.typed import converting_each
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Collection, Coroutine, Mapping, Sequence
@@ -85,12 +87,15 @@ class Proxy(Client):
     parameter, this class lets callers pass a handle (`docs/reference/handles.md`).
 
     Args:
-        handle: Another proxy, whose options are the defaults, or a leash or an exported object.
+        handle: Another proxy, whose options are the defaults, or a leash, an exported object, or a client or
+            server of a schema.
         typed: Whether values keep their types, as for a run.
         errors: The exception classes that keep their class and fields, if the callee lists them too.
     """
 
     __slots__ = ("_conventions", "_loop")
+
+    _handle_kind = "object"
 
     def __init__(
         self, handle: object, *, typed: Typed = None, errors: Collection[type[Exception]] | None = None
@@ -169,12 +174,13 @@ class Stream:
     `ClosedError`.
     """
 
-    __slots__ = ("__weakref__", "_state", "capability")
+    __slots__ = ("__weakref__", "_hints", "_state", "capability")
 
     _handle_kind = "stream"
 
-    def __init__(self, source: Proxy) -> None:
+    def __init__(self, source: Proxy, hints: Sequence[object] = ()) -> None:
         self.capability = source
+        self._hints = hints  # those of a parameter's `AsyncIterator[…]`
         self._state = _Reading.OPEN
 
     def __aiter__(self) -> Stream:
@@ -185,9 +191,7 @@ class Stream:
             raise ClosedError("an earlier read of this stream has failed or was cancelled: request a new one")
         if self._state is _Reading.OPEN:
             try:
-                items = await ROUTE[0](self.capability, NEXT_ITEM)
-                if not isinstance(items, list) or len(items) > 1:
-                    raise RemoteError("this handle is not a stream: call it instead")
+                items = await self._read()
             except BaseException:
                 self._end(_Reading.FAILED)
                 raise
@@ -195,6 +199,16 @@ class Stream:
                 return items[0]
             self._end(_Reading.ENDED)
         raise StopAsyncIteration
+
+    async def _read(self) -> list[object]:
+        source = self.capability
+        items = await ROUTE[0](source, NEXT_ITEM)
+        if not isinstance(items, list) or len(items) > 1:
+            raise RemoteError("this handle is not a stream: call it instead")
+        if not self._hints:
+            return items
+        steps = converting_each(items, self._hints, "an item of the stream")
+        return await in_steps_for(source._conventions, steps, 1)  # noqa: SLF001 - of this file
 
     async def aclose(self) -> None:
         """Close the generator, and wait until its `finally` blocks have run."""
@@ -225,7 +239,7 @@ def _build_proxy(arrival: Arrival) -> Proxy:
 
 
 BUILDERS["object"] = _build_proxy
-BUILDERS["stream"] = lambda arrival: Stream(_build_proxy(arrival))
+BUILDERS["stream"] = lambda arrival: Stream(_build_proxy(arrival), arrival.hints)
 
 
 class LocalExports(HostObject_Server):
@@ -316,10 +330,14 @@ async def outcome_of(reply: Reply, method: str, conventions: Conventions) -> obj
     content = reply.result
     if raised and not content:
         raise builtin_error(raised, explained(reply.message))
+    if len(content) > conventions.max_reply_bytes:
+        raise RemoteError(
+            f"the result is larger than {conventions.max_reply_bytes} bytes as JSON: send parts"
+        )
     steps = _reading(reply, bytes(content), conventions, is_extended=bool(raised))
     try:
         # A guest blocks only itself.
-        value = finish(steps) if _IS_GUEST else await in_steps(steps, len(content))
+        value = finish(steps) if _IS_GUEST else await in_steps_for(conventions, steps, len(content))
     except (TypeError, ValueError, RecursionError) as error:  # it must not pass for the function's own error
         if _IS_GUEST and isinstance(error, TypedValueError):  # such as for a missing library
             raise

@@ -5,6 +5,7 @@ So the generator never runs ahead of its reader, and its items are results like 
 
 from __future__ import annotations
 
+import enum
 from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Final
 
@@ -22,20 +23,28 @@ CLOSE: Final = "__aclose__"
 GENERATOR_TYPES: Final = (GeneratorType, AsyncGeneratorType)
 
 
+class _State(enum.Enum):
+    OPEN = enum.auto()
+    ENDED = enum.auto()
+    BROKEN = enum.auto()
+    """It has raised, or was cancelled or closed. To another holder, that must not look like its end."""
+
+
 class GeneratorSource:
     """The methods behind a stream.
 
     Attributes:
         declared: What the type hint of the generator's function declares. It applies to a list of items.
-        is_open: Whether the generator must still be closed.
+        must_close: Whether its last holder's release must still close the generator.
     """
 
-    __slots__ = ("_generator", "declared", "is_open")
+    __slots__ = ("_generator", "_state", "declared", "must_close")
 
     def __init__(self, generator: object, declared: Declared | None) -> None:
         self._generator = generator
         self.declared = declared
-        self.is_open = True
+        self.must_close = True
+        self._state = _State.OPEN
 
     def methods(self) -> dict[str, Callable[[], object]]:
         """Return the methods by name. A plain generator gets plain functions, which `call_in` can move."""
@@ -52,21 +61,36 @@ class GeneratorSource:
         return self._generator
 
     def _next(self) -> list[object]:
+        self._begin_read()
         for item in self._plain():
-            return [item]
-        self.is_open = False
-        return []
+            return self._end_read([item])
+        return self._end_read([])
 
     async def _next_async(self) -> list[object]:
+        self._begin_read()
         async for item in self._async():
-            return [item]
-        self.is_open = False
-        return []
+            return self._end_read([item])
+        return self._end_read([])
+
+    def _begin_read(self) -> None:
+        if self._state is _State.BROKEN:
+            raise ValueError("the stream's generator has failed, or another reader has closed it")
+        self._state = _State.BROKEN  # unless the read succeeds
+
+    def _end_read(self, items: list[object]) -> list[object]:
+        self._state = _State.OPEN if items else _State.ENDED
+        self.must_close = bool(items)
+        return items
 
     def _close(self) -> None:
-        self.is_open = False
+        self._begin_close()
         self._plain().close()
 
     async def _close_async(self) -> None:
-        self.is_open = False
+        self._begin_close()
         await self._async().aclose()
+
+    def _begin_close(self) -> None:
+        self.must_close = False
+        if self._state is _State.OPEN:
+            self._state = _State.BROKEN

@@ -17,12 +17,14 @@ Tests: `tests/spawn/test_handles.py`.
 
 from __future__ import annotations
 
+import asyncio
 import sys
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Callable
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, cast
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Awaitable, Callable
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, cast, get_origin
 
 from wetware.base.plain_data import restore_key
 from wetware.capnp.client import Client, hook_of
+from wetware.capnp.hooks import Hook
 from wetware.errors import LocalError
 from wetware.spawn.spec import capability_of
 
@@ -31,7 +33,9 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Typed
+    from wetware.capnp.hooks import Answer, Content
     from wetware.capnp.runtime import Server
+    from wetware.capnp.wire.message_reader import Sender
 
 __all__ = [
     "BUILDERS",
@@ -61,10 +65,7 @@ HAS_HANDLES: Final = "Handles"
 """The `raised` of a successful reply that has handles."""
 HAS_SENT_HANDLES: Final = [False]
 """Whether this program has sent a handle."""
-_KIND_BY_HINT: Final[dict[object, str]] = {
-    Callable: "object",
-    **dict.fromkeys((AsyncIterable, AsyncIterator, AsyncGenerator), "stream"),
-}
+_IS_GUEST: Final = sys.platform == "wasi"
 
 
 class Conventions(NamedTuple):
@@ -74,11 +75,15 @@ class Conventions(NamedTuple):
         typed: Whether values keep their types; None leaves that to the running snippet.
         errors: The exception classes that this side has listed.
         adopt: Makes an object that this side sends follow a `call_in`.
+        max_reply_bytes: If a host's caller has sent the handle, the limit on that caller's arguments.
+        sender: That caller, which pays for decoding the replies.
     """
 
     typed: Typed = None
     errors: tuple[type[Exception], ...] = ()
     adopt: Callable[[Capability], Capability] | None = None
+    max_reply_bytes: int = sys.maxsize
+    sender: Sender | None = None
 
 
 class Arrival(NamedTuple):
@@ -100,6 +105,32 @@ class Arrival(NamedTuple):
         if self.kind not in BUILDERS:
             raise ValueError("a handle's kind is unknown; its receiver may need a later version of wetware")
         return BUILDERS[self.kind](self)
+
+    def hook_for_this_loop(self) -> Hook | None:
+        """Return the capability for a client that, unlike a proxy, cannot move its calls to this loop."""
+        hook = hook_of(self.capability)
+        return hook if hook is None or self.conventions.adopt is None else _OneLoopHook(hook)
+
+
+class _OneLoopHook(Hook):
+    """Refuses calls from the other threads in which `call_in` runs functions. They would corrupt the hook."""
+
+    __slots__ = ("_hook", "_loop")
+
+    def __init__(self, hook: Hook) -> None:
+        self._hook = hook
+        self._loop = asyncio.get_running_loop()
+
+    def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
+        if asyncio._get_running_loop() is not self._loop:  # noqa: SLF001 - documented
+            raise LocalError(
+                "a received channel, process or client works only on the node's event loop: pass "
+                'call_in="node", or take a callback or a stream instead'
+            )
+        return self._hook.send(interface_id, method_id, content, hints)
+
+    def resolved(self) -> Hook:
+        return self._hook.resolved()
 
 
 BUILDERS: Final[dict[str, Callable[[Arrival], object]]] = {}
@@ -243,13 +274,24 @@ def receiving_handles(
     return placing(sent, places, build)
 
 
+def _kind_for(hint: type, hints: tuple[object, ...]) -> str | None:
+    """Return the kind of handle that a type hint accepts, if any."""
+    if hint in (AsyncIterable, AsyncIterator, AsyncGenerator):
+        return "stream"
+    if hint.__module__ == "collections.abc" and hint.__name__ == "Callable":
+        # A host would not await `Callable[[int], bool]`, so its check would always pass.
+        result = get_origin(hints[-1]) or hints[-1] if hints else None
+        return "object" if _IS_GUEST or (isinstance(result, type) and issubclass(result, Awaitable)) else None
+    return getattr(hint, "_handle_kind", "object" if issubclass(hint, Client) else None)
+
+
 def handle_as(handle: object, hint: type, hints: tuple[object, ...]) -> object:
     """Return a handle as the class of a type hint, whose arguments are `hints`. None means a mismatch."""
-    wanted = _KIND_BY_HINT.get(hint) or getattr(hint, "_handle_kind", None)
+    wanted = _kind_for(hint, hints)
     if wanted is None:
         # An actor may name a handle by the class of its object. A host could take that for a real instance.
         is_own_class = hint.__module__.partition(".")[0] not in sys.stdlib_module_names
-        return handle if is_own_class and not isinstance(handle, Unclaimed | Placeholder) else None
+        return handle if _IS_GUEST and is_own_class else None
     if isinstance(handle, Placeholder):
         return handle
     if isinstance(handle, Unclaimed):
@@ -259,7 +301,7 @@ def handle_as(handle: object, hint: type, hints: tuple[object, ...]) -> object:
         conventions = getattr(handle, "_conventions", Conventions())
         arrival = Arrival(Client(hook_of(capability_of(handle))), str(kind), details, conventions)
     if issubclass(hint, Client) and hint.METHODS:  # of a schema
-        built: object = hint(hook_of(arrival.capability))
+        built: object = hint(arrival.hook_for_this_loop())
     elif arrival.kind in (wanted, "object"):
         built = arrival._replace(kind=wanted, hints=hints).build()
     else:

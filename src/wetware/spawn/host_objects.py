@@ -35,7 +35,7 @@ from contextvars import Context, ContextVar, copy_context
 from functools import lru_cache, partial
 from time import monotonic
 from types import FunctionType, coroutine
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, TypeVar, cast
 
 from wetware.base import plain_data
 from wetware.base.allowance import UsageLimiter
@@ -45,7 +45,9 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
 from wetware.base.typed_values.packing import pack
-from wetware.capnp.client import Client, hook_of
+from wetware.capnp.client import Client, hook_of, resolved
+from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -351,11 +353,26 @@ class _Heritage(NamedTuple):
     def adopt(self, held: Client | Server) -> Client | Server:
         if isinstance(held, _ExportedObject) and (self.errors or self.threads):
             # A copy, because the object may have been granted elsewhere, with other options.
-            heir = _ExportedObject(dict(held.functions), held.allowances, None, held.threads or self.threads)
+            heir = _ExportedObject(dict(held.functions), held.allowances, None, held.threads)
             heir.take_options_of(held)
-            heir.errors += tuple(kind for kind in self.errors if kind not in held.errors)
+            heir.share_slots(held._semaphore)  # noqa: SLF001 - of this file
             held = heir
+        behind = held if isinstance(held, _ExportedObject) else _behind_leashes(held)
+        if behind is not None:
+            behind.threads = behind.threads or self.threads
+            behind.errors += tuple(kind for kind in self.errors if kind not in behind.errors)
         return held if self.caller is None else self.caller().adopt(held)
+
+
+def _behind_leashes(held: Client | Server) -> _ExportedObject | None:
+    """Return the exported object of this program that a leash wraps, if any."""
+    from wetware.capnp.rpc.membrane import unwrap_membranes  # most guests never need it
+
+    hook = resolved(hook_of(held)) if isinstance(held, Client) else None
+    end = unwrap_membranes(hook) if isinstance(hook, Cap) else None
+    is_wrapped = isinstance(end, LocalCap) and end is not hook
+    server = cast("LocalCap", end).server if is_wrapped else None
+    return server if isinstance(server, _ExportedObject) else None
 
 
 class _ExportedObject(HostObject_Server):
@@ -372,6 +389,7 @@ class _ExportedObject(HostObject_Server):
     )
 
     HANDOFF = True
+    _handle_kind = "object"
 
     def __init__(
         self,
@@ -407,8 +425,8 @@ class _ExportedObject(HostObject_Server):
         return ["object" if self.source is None else "stream"]
 
     def released(self) -> None:
-        if self.source is not None and self.source.is_open:
-            self.source.is_open = False  # the end of the next call releases this object again
+        if self.source is not None and self.source.must_close:
+            self.source.must_close = False  # the end of the next call releases this object again
             # As a call, so that the generator's `finally` runs where its other code has run.
             HostObject(hook_of(self)).call(method=CLOSE, arguments=b"[[],{}]")
 
@@ -458,7 +476,7 @@ class _ExportedObject(HostObject_Server):
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
                 if must_wait or len(arguments) > SMALL_BYTES or handles:
-                    steps = _reading(function, arguments, handles, self._conventions)
+                    steps = _reading(function, arguments, handles, partial(self._conventions, sender=sender))
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = sent = plain_data.decode(bytes(arguments))
@@ -531,7 +549,7 @@ class _ExportedObject(HostObject_Server):
         """Wait until fewer calls are running, and warn if that takes long."""
         name = getattr(function, "__qualname__", "a function")
         timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_of_stall, name)
-        if self._shares_slots:  # its owner has chosen the limit
+        if self.source is not None:  # a read may wait for any time, and so may the next one
             timer.cancel()
         try:
             # The calls that hold the semaphore may only be waiting behind a large one.
@@ -540,9 +558,15 @@ class _ExportedObject(HostObject_Server):
         finally:
             timer.cancel()
 
-    def _conventions(self, *, is_typed: bool) -> Conventions:
+    def _conventions(self, *, is_typed: bool, sender: Sender | None = None) -> Conventions:
         heritage = _Heritage(self.errors, self.threads, self._caller)
-        return Conventions(is_typed or None, self.errors, heritage.adopt if any(heritage) else None)
+        return Conventions(
+            typed=is_typed or None,
+            errors=self.errors,
+            adopt=heritage.adopt if any(heritage) else None,
+            max_reply_bytes=sys.maxsize if _IS_GUEST else MAX_ARGUMENT_BYTES,
+            sender=sender,
+        )
 
     async def _extended(
         self, name: str, value: object, declared: Declared | None, *, is_typed: bool
@@ -555,10 +579,11 @@ class _ExportedObject(HostObject_Server):
 
     async def _listed_error_reply(self, error: Exception, call: object, *, is_typed: bool) -> object:
         kind = next(base for base in type(error).__mro__ if base in self.errors)
-        fields = fields_of(error, kind, is_typed=is_typed)
+        fields, shows_message = fields_of(error, kind, is_typed=is_typed)
         copied, handles = await self._extended(kind.__name__, fields, None, is_typed=is_typed)
         result = copied if isinstance(copied, bytes) else await self._encode(copied, call)
-        return {**_error_reply(error), "result": result, "handles": handles}
+        reply = _error_reply(error) | ({} if shows_message else {"message": kind.__name__})
+        return {**reply, "result": result, "handles": handles}
 
     async def _encode(self, copied: tuple[Steps[bytes], int], call: object) -> bytes:
         """Encode the copy of a large result in steps, at the caller's cost."""
@@ -594,11 +619,10 @@ def _warn_of_blocking(name: str) -> None:
 @lru_cache(1024)  # once for each function
 def _warn_of_stall(name: str) -> None:
     _log.warning(
-        "a call of the host function %s has waited for %g s, because %d calls of its object are running. If "
+        "a call of the host function %s has waited for %g s, because its object runs too many calls. If "
         "those wait for a later call, they never end: pass a higher max_concurrent_calls to `exported`",
         name,
         STALL_SECONDS,
-        MAX_CONCURRENT_CALLS,
     )
 
 
@@ -645,7 +669,7 @@ def _reading(
     if not all(each.is_claimed for each in unclaimed):
         raise TypeError(
             "the host's function does not take a handle there: its parameter needs a type hint such as "
-            "`wetware.Proxy` or `Callable`"
+            "`wetware.Proxy` or `Callable[..., Awaitable]`"
         )
     built += len(unclaimed) * _ARRIVAL_BYTES
     return converted, max(0, size + built - len(arguments)), packed is not None

@@ -248,7 +248,7 @@ class ReceivedProcess(ProcessHandle):
         return reason_of((await self.client.reason()).reason, "")
 
 
-BUILDERS["process"] = lambda arrival: ReceivedProcess(ProcessClient(hook_of(arrival.capability)))
+BUILDERS["process"] = lambda arrival: ReceivedProcess(ProcessClient(arrival.hook_for_this_loop()))
 
 
 def client_of(process: ProcessHandle | ProcessClient | Process_Server) -> ProcessClient | Process_Server:

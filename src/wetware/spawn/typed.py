@@ -743,5 +743,7 @@ def _rebuilt(kind: type, fields: Mapping[str, object], name: str) -> object:
 
 def _type_error(value: Any, kind: Any, name: str) -> TypeError:
     wanted = kind.__name__ if isinstance(kind, type) and not typing.get_args(kind) else str(kind)
-    found = "a handle" if hasattr(type(value), "_handle_kind") else class_name(value)
+    found = class_name(value)
+    if hasattr(type(value), "_handle_kind"):
+        found = "a handle, which needs a type hint such as `wetware.Proxy` or `Callable[..., Awaitable]`"
     return TypeError(f"{name} must be {wanted}, not {found}")

@@ -81,11 +81,15 @@ class Crossing:
         content: the params; read them with `params`.
         inward: True for a call to a wrapped object. False for a call from a wrapped object to a capability
             that was passed to that object.
+        target: the capability that is called.
+        membrane: the membrane that the call is crossing.
         results: the results, once they have arrived.
         is_being_read: set by a check while it reads the params in steps. A cancellation waits for that.
     """
 
-    __slots__ = ("content", "interface_id", "inward", "is_being_read", "method_id", "results")
+    __slots__ = (
+        *("content", "interface_id", "inward", "is_being_read", "membrane", "method_id", "results", "target"),
+    )
 
     def __init__(self, interface_id: int, method_id: int, content: Content, inward: bool) -> None:
         self.interface_id = interface_id
@@ -94,6 +98,8 @@ class Crossing:
         self.inward = inward
         self.results: Content | None = None
         self.is_being_read = False
+        self.target: Cap | None = None
+        self.membrane: Membrane | None = None
 
     @property
     def params(self) -> MessageReader:
@@ -278,6 +284,8 @@ class Membrane:
                 return failed_answer(_method_not_permitted_error())
         elif self._check is not None or self._done is not None:
             crossing = Crossing(interface_id, method_id, content, inward)
+            crossing.target = cap
+            crossing.membrane = self
             decided = self._apply_check(crossing)
             if decided is not None:
                 if isinstance(decided, Answer):

@@ -330,7 +330,7 @@ def _build_channel(arrival: Arrival) -> Channel[object]:
             kind, is_typed = object, False
     if arrival.hints and arrival.hints[0] not in (object, Any):
         kind = cast("type[object]", arrival.hints[0])
-    return Channel(arrival.capability, kind, typed=is_typed or None)
+    return Channel(Client(arrival.hook_for_this_loop()), kind, typed=is_typed or None)
 
 
 BUILDERS["channel"] = _build_channel

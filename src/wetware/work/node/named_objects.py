@@ -92,6 +92,8 @@ class NamedObject(HostObject_Server):
         loop = asyncio.get_running_loop()
         since = loop.time()
         losses: list[WetwareError] = []
+        # The next worker would get only the rest of a stream that the lost one has begun to read.
+        repeats = self._repeats and not params.get("handles")
         while True:
             found = None
             try:
@@ -103,7 +105,7 @@ class NamedObject(HostObject_Server):
                         # After a loss, this error would hide that the call may have taken effect.
                         missing = FailedError(f"{self._name!r} has no provider: {error}")
                         raise (losses[-1] if losses else missing) from None
-                elif isinstance(error, BrokenError) and self._repeats and len(losses) + 1 < MAX_CALL_ATTEMPTS:
+                elif isinstance(error, BrokenError) and repeats and len(losses) + 1 < MAX_CALL_ATTEMPTS:
                     losses.append(error)
                     since = loop.time()
                 else:
