@@ -38,6 +38,7 @@ from wetware.node import (
 )
 from wetware.pool.pool import Pool
 from wetware.pool.supervisor import Backoff, Child, Supervisor
+from wetware.process.call_stacks import ProcessStack
 from wetware.protocols import DataAccess, ProcessHandle, WorkAccess
 from wetware.sandbox.interpreter import Interpreter
 from wetware.sandbox.result import Result
@@ -90,6 +91,7 @@ __all__ = [
     "Process",
     "ProcessHandle",
     "ProcessInfo",
+    "ProcessStack",
     "Program",
     "Proxy",
     "RemoteCluster",

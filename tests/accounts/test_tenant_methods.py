@@ -173,7 +173,7 @@ def probes(bob, ada):
         "Process",
         lambda: run.find(pid=ada.pid).process,
         "wait kill link unlink link_local unlink_local monitor pause resume id info reason suspend "
-        "write_stdin close_stdin read_stdout read_stderr bootstrap address log tree_status",
+        "write_stdin close_stdin read_stdout read_stderr bootstrap address log tree_status stack",
     )
     add_unobtainable("AddressLease", lambda: run.find(pid=ada.pid).process.address().lease, "derive")
     add("Process.link_local", REFUSED, lambda: run.find(pid=bob.pid).process.link_local(other=ada.pid))

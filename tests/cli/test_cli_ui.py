@@ -13,6 +13,7 @@ from http_client import Client, get
 from kept_cluster import kept_cluster, new_sandbox
 from node_fleet import SPIN
 from tenant_cluster import SLEEPER, TENANT
+from waiting import until
 
 from wetware import Cluster, Node, connect, leash
 from wetware.admin.fleet import Fleet
@@ -92,6 +93,16 @@ async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
     assert await act(page, "kill", shown["key"]) == (200, {})
     assert str(await process.monitor()) == "killed"
     assert (await ask(page, "/state"))[1]["processes"] == []
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_page_shows_the_stack_of_a_python_process(page, node, tmp_path):
+    (program := tmp_path / "nap.py").write_text("import time\ndef nap():\n    time.sleep(600)\nnap()")
+    async with await node.spawn(program) as process, await node.spawn(SPIN) as other:
+        await until(process.stack, lambda stack: "nap (nap.py:3)" in str(stack))
+        status, content = await ask(page, f"/stack?{process.pid}")
+        assert (status, "  in nap (nap.py:3)" in content["text"].splitlines()) == (200, True)
+        assert "not a Python program" in (await ask(page, f"/stack?{other.pid}"))[1]["error"]
 
 
 async def test_child_that_waits_for_its_restart_has_a_row_but_is_no_process(page, node, monkeypatch):
@@ -230,7 +241,16 @@ async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_ac
             page = f"http://{hosts[0]}"
             overview = (await ask(page, "/overview"))[1]
             assert "problems" not in overview
-            for path in ("/state", "/work", "/list?kind=queues", "/detail", "/blobs", "/store", "/output?2"):
+            for path in (
+                "/state",
+                "/work",
+                "/list?kind=queues",
+                "/detail",
+                "/blobs",
+                "/store",
+                "/output?2",
+                "/stack?2",
+            ):
                 assert (await ask(page, path))[0] == 403
             for action in ("kill", "retry", "pause work", "take back"):
                 assert (await post(page, what=action, process=str(process.pid), leash=""))[0] == 403
@@ -399,7 +419,7 @@ async def test_browser_shows_accounts_versions_and_the_states_of_the_command_lin
             ("/functions?state=waiting", "waiting 2", "unstarted", "asleep"),
             (f"/function/{account}/asleep", account, "waiting"),
             ("/blobs", "All accounts", account, "731 B"),
-            (f"/process/{process.address}", account, "paused"),
+            (f"/process/{process.address}", account, "paused", "Stack", "not a Python program"),
         ):
             await browser.run(f"location.hash = {address!r}")
             await browser.shows(*texts)

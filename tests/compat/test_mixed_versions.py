@@ -349,3 +349,18 @@ async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an
             await client.functions.cancel("f")
             await until(lambda: client.functions.state("f"), lambda state: "wetware 0.4" in str(state.stays))
             assert "waiting" in ww(old_env, "function", "ls", "--json")
+
+
+@NEEDS_PYTHON_GUESTS
+async def test_release_refuses_stacks_and_ignores_the_backtrace_of_a_limit(tmp_path):
+    old_env, new_env = environment(checkout_or_skip(12), tmp_path), environment(ROOT, tmp_path)
+    ww(new_env, "whoami", "--id")
+    (program := tmp_path / "spin.py").write_text("while True: pass")
+    with NodeProcess(old_env, *LOOPBACK) as old, NodeProcess(new_env, *LOOPBACK) as new:
+        new.event("joined", peer=old.peer)
+        async with client_of(new, tmp_path) as client:
+            process = await (await client.at(old.peer)).spawn(SLEEP)
+            with pytest.raises(OutdatedNodesError, match=r"older than wetware 0\.4"):
+                await process.stack()
+        said = output_of(old_env, "cluster", "run", "--on", new.peer, "--cpu", "0.3s", program)
+        assert "reached its cpu limit of 300.0 ms" in said

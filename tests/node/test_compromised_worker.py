@@ -12,13 +12,14 @@ import pytest
 from node_guests import CAP
 from waiting import until
 
-from wetware import Limits, exported
+from wetware import Limits, LocalError, exported
 from wetware.host.direct_calls import MAX_OPEN_CALLS, DirectCalls
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.wasm.isolation import guest as guest_module
-from wetware.wasm.isolation import messages, network_server
+from wetware.wasm.isolation import guest_stack, messages, network_server
 from wetware.wasm.isolation.guest import IsolatedGuest
 from wetware.wasm.isolation.messages import U32, U64, encode_message
+from wetware.wasm.isolation.stack_requests import MAX_UNANSWERED_REQUESTS, StackClient
 from wetware.wasm.isolation.stream_server import MAX_MESSAGES_PER_TURN
 from wetware.wasm.memory.node_memory import NodeMemory
 from wetware.wasm.streams.channel import Channel
@@ -32,6 +33,7 @@ REPORTS = [
     {"kind": "trapped", "message": "m", **USED},
     {"kind": "limit", "which": "memory", "used": 2, "allowed": 1, "then": "", **USED},
     {"kind": "limit", "which": "cpu", "used": 2.5, "allowed": None, "then": "t", **USED},
+    {"kind": "limit", "which": "cpu", "used": 2, "allowed": 1, "then": "", "backtrace": ["f"], **USED},
 ]
 EXIT = encode_message(messages.GUEST_ENDED, json.dumps(REPORTS[0]).encode())
 CONNECT = U32.pack(1) + U32.pack(80) + b"a.test"
@@ -85,12 +87,14 @@ class MockWorker:
 
 
 @contextlib.asynccontextmanager
-async def running(said=b"", *, channel=False, calls=None):
+async def running(said=b"", *, channel=False, calls=None, is_python=False):
     worker = MockWorker()
     program = SimpleNamespace(spent_ns=0, module_code=lambda *_: b"code")
     streams = BytesInput(b"input"), worker.output, Capture()
     guest = IsolatedGuest(program, None, LIMITS, *streams, None, None, worker.memory)
     guest.network, guest._build_worker_task = worker, lambda *_: (None, [])
+    if is_python:
+        guest._code = SimpleNamespace(interpreter=object())
     if calls:
         guest.relay_calls(calls, ["f"])
     if channel:
@@ -120,6 +124,48 @@ async def test_kill_ends_a_process_whatever_its_worker_has_sent(said, disconnect
         assert await worker.exit == Killed()
 
 
+async def test_kill_at_the_deadline_does_not_wait_for_a_stack():
+    async with running(is_python=True) as (guest, worker):
+        with contextlib.closing(worker.stacks):
+            guest.end(Limit("deadline"))
+            assert worker.signals == [signal.SIGKILL]
+            worker.socket.shutdown(socket.SHUT_WR)
+            assert (await worker.exit).backtrace == ()
+
+
+@pytest.mark.parametrize(
+    "reply",
+    [b"", encode_message(0, b"[]"), encode_message(0, b"[" * 99_999), b"\0" + U32.pack(1 << 30)],
+    ids=["silence", "malformed", "nested", "huge"],
+)
+async def test_invalid_stack_from_a_worker_is_refused(reply, monkeypatch):
+    if not reply:
+        monkeypatch.setattr(guest_stack, "REPLY_TIMEOUT_SECONDS", 0)
+    own, other = socket.socketpair()
+    with other, contextlib.closing(StackClient(own, asyncio.get_running_loop())) as client:
+        other.sendall(reply)
+        with pytest.raises(LocalError, match=r"does not answer|violated the protocol"):
+            (await guest_stack.GuestStack(client).fetch(0))()
+
+
+async def test_requests_for_stacks_do_not_pile_up_at_a_silent_worker():
+    own, other = socket.socketpair()
+    replies = []
+    with other, contextlib.closing(StackClient(own, asyncio.get_running_loop())) as client:
+        for _ in range(MAX_UNANSWERED_REQUESTS + 3):
+            client.request(0, replies.append)
+        assert replies == [b""] * 3
+    assert len(replies) == MAX_UNANSWERED_REQUESTS + 3
+
+
+def test_stack_is_sampled_only_when_the_remaining_time_has_halved():
+    sampled = []
+    stack = guest_stack.GuestStack(SimpleNamespace(request=lambda *_: sampled.append(left)))
+    for left in (8, 5, 4, 4, 4, 3, 2, 1.5, 0.5, 0.01, 0.001):
+        delay = stack.sample_if_due({"cpu": (8, left)})
+    assert (sampled, delay) == ([4, 2, 0.5, 0.01], float("inf"))
+
+
 async def test_node_enforces_the_output_limit():
     async with running(encode_message(*VALID[0]) * 3 + EXIT) as (_, worker):
         assert await worker.exit == Limit("output", 1000, 1000)
@@ -133,7 +179,7 @@ async def test_worker_with_an_output_limit_or_further_runs_gets_no_output_file(l
         program, None, limits, BytesInput(b""), *[FileOutput(tmp_path / "out")] * 2, *[None] * 3
     )
     guest._code, guest.reuse_key = (
-        SimpleNamespace(descriptors=[], recipe=lambda _: None, loads_late=False),
+        SimpleNamespace(descriptors=[], recipe=lambda _: None, loads_late=False, interpreter=None),
         key,
     )
     task, files = guest._build_worker_task([])

@@ -1385,6 +1385,26 @@ func (c Process) TreeStatus(ctx context.Context, params func(Process_treeStatus_
 
 }
 
+func (c Process) Stack(ctx context.Context, params func(Process_stack_Params) error) (Process_stack_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda23f0d3a8250633,
+			MethodID:      21,
+			InterfaceName: "process.capnp:Process",
+			MethodName:    "stack",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 0}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Process_stack_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Process_stack_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Process) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -1499,6 +1519,8 @@ type Process_Server interface {
 	Log(context.Context, Process_log) error
 
 	TreeStatus(context.Context, Process_treeStatus) error
+
+	Stack(context.Context, Process_stack) error
 }
 
 // Process_NewServer creates a new Server from an implementation of Process_Server.
@@ -1517,7 +1539,7 @@ func Process_ServerToClient(s Process_Server) Process {
 // This can be used to create a more complicated Server.
 func Process_Methods(methods []server.Method, s Process_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 21)
+		methods = make([]server.Method, 0, 22)
 	}
 
 	methods = append(methods, server.Method{
@@ -1769,6 +1791,18 @@ func Process_Methods(methods []server.Method, s Process_Server) []server.Method 
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.TreeStatus(ctx, Process_treeStatus{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda23f0d3a8250633,
+			MethodID:      21,
+			InterfaceName: "process.capnp:Process",
+			MethodName:    "stack",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Stack(ctx, Process_stack{call})
 		},
 	})
 
@@ -2130,6 +2164,23 @@ func (c Process_treeStatus) Args() Process_treeStatus_Params {
 func (c Process_treeStatus) AllocResults() (Process_treeStatus_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return Process_treeStatus_Results(r), err
+}
+
+// Process_stack holds the state for a server call to Process.stack.
+// See server.Call for documentation.
+type Process_stack struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Process_stack) Args() Process_stack_Params {
+	return Process_stack_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Process_stack) AllocResults() (Process_stack_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Process_stack_Results(r), err
 }
 
 // Process_List is a list of Process.
@@ -5173,6 +5224,410 @@ func (f Process_treeStatus_Results_Future) Struct() (Process_treeStatus_Results,
 }
 func (p Process_treeStatus_Results_Future) Status() TreeStatus_Future {
 	return TreeStatus_Future{Future: p.Future.Field(0, nil)}
+}
+
+type Process_stack_Params capnp.Struct
+
+// Process_stack_Params_TypeID is the unique identifier for the type Process_stack_Params.
+const Process_stack_Params_TypeID = 0x8ec70e53bf1c9832
+
+func NewProcess_stack_Params(s *capnp.Segment) (Process_stack_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Process_stack_Params(st), err
+}
+
+func NewRootProcess_stack_Params(s *capnp.Segment) (Process_stack_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0})
+	return Process_stack_Params(st), err
+}
+
+func ReadRootProcess_stack_Params(msg *capnp.Message) (Process_stack_Params, error) {
+	root, err := msg.Root()
+	return Process_stack_Params(root.Struct()), err
+}
+
+func (s Process_stack_Params) String() string {
+	str, _ := text.Marshal(0x8ec70e53bf1c9832, capnp.Struct(s))
+	return str
+}
+
+func (s Process_stack_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Process_stack_Params) DecodeFromPtr(p capnp.Ptr) Process_stack_Params {
+	return Process_stack_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Process_stack_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Process_stack_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Process_stack_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Process_stack_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+
+// Process_stack_Params_List is a list of Process_stack_Params.
+type Process_stack_Params_List = capnp.StructList[Process_stack_Params]
+
+// NewProcess_stack_Params creates a new list of Process_stack_Params.
+func NewProcess_stack_Params_List(s *capnp.Segment, sz int32) (Process_stack_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 0}, sz)
+	return capnp.StructList[Process_stack_Params](l), err
+}
+
+// Process_stack_Params_Future is a wrapper for a Process_stack_Params promised by a client call.
+type Process_stack_Params_Future struct{ *capnp.Future }
+
+func (f Process_stack_Params_Future) Struct() (Process_stack_Params, error) {
+	p, err := f.Future.Ptr()
+	return Process_stack_Params(p.Struct()), err
+}
+
+type Process_stack_Results capnp.Struct
+
+// Process_stack_Results_TypeID is the unique identifier for the type Process_stack_Results.
+const Process_stack_Results_TypeID = 0x8825f55358b5cc18
+
+func NewProcess_stack_Results(s *capnp.Segment) (Process_stack_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Process_stack_Results(st), err
+}
+
+func NewRootProcess_stack_Results(s *capnp.Segment) (Process_stack_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Process_stack_Results(st), err
+}
+
+func ReadRootProcess_stack_Results(msg *capnp.Message) (Process_stack_Results, error) {
+	root, err := msg.Root()
+	return Process_stack_Results(root.Struct()), err
+}
+
+func (s Process_stack_Results) String() string {
+	str, _ := text.Marshal(0x8825f55358b5cc18, capnp.Struct(s))
+	return str
+}
+
+func (s Process_stack_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Process_stack_Results) DecodeFromPtr(p capnp.Ptr) Process_stack_Results {
+	return Process_stack_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Process_stack_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Process_stack_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Process_stack_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Process_stack_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Process_stack_Results) Threads() (CallStack_List, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return CallStack_List(p.List()), err
+}
+
+func (s Process_stack_Results) HasThreads() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Process_stack_Results) SetThreads(v CallStack_List) error {
+	return capnp.Struct(s).SetPtr(0, v.ToPtr())
+}
+
+// NewThreads sets the threads field to a newly
+// allocated CallStack_List, preferring placement in s's segment.
+func (s Process_stack_Results) NewThreads(n int32) (CallStack_List, error) {
+	l, err := NewCallStack_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return CallStack_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(0, l.ToPtr())
+	return l, err
+}
+func (s Process_stack_Results) Tasks() (CallStack_List, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return CallStack_List(p.List()), err
+}
+
+func (s Process_stack_Results) HasTasks() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Process_stack_Results) SetTasks(v CallStack_List) error {
+	return capnp.Struct(s).SetPtr(1, v.ToPtr())
+}
+
+// NewTasks sets the tasks field to a newly
+// allocated CallStack_List, preferring placement in s's segment.
+func (s Process_stack_Results) NewTasks(n int32) (CallStack_List, error) {
+	l, err := NewCallStack_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return CallStack_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, l.ToPtr())
+	return l, err
+}
+func (s Process_stack_Results) Truncated() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Process_stack_Results) SetTruncated(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Process_stack_Results_List is a list of Process_stack_Results.
+type Process_stack_Results_List = capnp.StructList[Process_stack_Results]
+
+// NewProcess_stack_Results creates a new list of Process_stack_Results.
+func NewProcess_stack_Results_List(s *capnp.Segment, sz int32) (Process_stack_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[Process_stack_Results](l), err
+}
+
+// Process_stack_Results_Future is a wrapper for a Process_stack_Results promised by a client call.
+type Process_stack_Results_Future struct{ *capnp.Future }
+
+func (f Process_stack_Results_Future) Struct() (Process_stack_Results, error) {
+	p, err := f.Future.Ptr()
+	return Process_stack_Results(p.Struct()), err
+}
+
+type CallStack capnp.Struct
+
+// CallStack_TypeID is the unique identifier for the type CallStack.
+const CallStack_TypeID = 0x902163d0b56e0614
+
+func NewCallStack(s *capnp.Segment) (CallStack, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return CallStack(st), err
+}
+
+func NewRootCallStack(s *capnp.Segment) (CallStack, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return CallStack(st), err
+}
+
+func ReadRootCallStack(msg *capnp.Message) (CallStack, error) {
+	root, err := msg.Root()
+	return CallStack(root.Struct()), err
+}
+
+func (s CallStack) String() string {
+	str, _ := text.Marshal(0x902163d0b56e0614, capnp.Struct(s))
+	return str
+}
+
+func (s CallStack) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (CallStack) DecodeFromPtr(p capnp.Ptr) CallStack {
+	return CallStack(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s CallStack) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s CallStack) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s CallStack) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s CallStack) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s CallStack) Name() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s CallStack) HasName() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s CallStack) NameBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s CallStack) SetName(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s CallStack) Frames() (StackFrame_List, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return StackFrame_List(p.List()), err
+}
+
+func (s CallStack) HasFrames() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s CallStack) SetFrames(v StackFrame_List) error {
+	return capnp.Struct(s).SetPtr(1, v.ToPtr())
+}
+
+// NewFrames sets the frames field to a newly
+// allocated StackFrame_List, preferring placement in s's segment.
+func (s CallStack) NewFrames(n int32) (StackFrame_List, error) {
+	l, err := NewStackFrame_List(capnp.Struct(s).Segment(), n)
+	if err != nil {
+		return StackFrame_List{}, err
+	}
+	err = capnp.Struct(s).SetPtr(1, l.ToPtr())
+	return l, err
+}
+func (s CallStack) Truncated() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s CallStack) SetTruncated(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// CallStack_List is a list of CallStack.
+type CallStack_List = capnp.StructList[CallStack]
+
+// NewCallStack creates a new list of CallStack.
+func NewCallStack_List(s *capnp.Segment, sz int32) (CallStack_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[CallStack](l), err
+}
+
+// CallStack_Future is a wrapper for a CallStack promised by a client call.
+type CallStack_Future struct{ *capnp.Future }
+
+func (f CallStack_Future) Struct() (CallStack, error) {
+	p, err := f.Future.Ptr()
+	return CallStack(p.Struct()), err
+}
+
+type StackFrame capnp.Struct
+
+// StackFrame_TypeID is the unique identifier for the type StackFrame.
+const StackFrame_TypeID = 0xa5053f9d8b3c4e7d
+
+func NewStackFrame(s *capnp.Segment) (StackFrame, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return StackFrame(st), err
+}
+
+func NewRootStackFrame(s *capnp.Segment) (StackFrame, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return StackFrame(st), err
+}
+
+func ReadRootStackFrame(msg *capnp.Message) (StackFrame, error) {
+	root, err := msg.Root()
+	return StackFrame(root.Struct()), err
+}
+
+func (s StackFrame) String() string {
+	str, _ := text.Marshal(0xa5053f9d8b3c4e7d, capnp.Struct(s))
+	return str
+}
+
+func (s StackFrame) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (StackFrame) DecodeFromPtr(p capnp.Ptr) StackFrame {
+	return StackFrame(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s StackFrame) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s StackFrame) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s StackFrame) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s StackFrame) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s StackFrame) Function() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s StackFrame) HasFunction() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s StackFrame) FunctionBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s StackFrame) SetFunction(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s StackFrame) File() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s StackFrame) HasFile() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s StackFrame) FileBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s StackFrame) SetFile(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s StackFrame) Line() uint32 {
+	return capnp.Struct(s).Uint32(0)
+}
+
+func (s StackFrame) SetLine(v uint32) {
+	capnp.Struct(s).SetUint32(0, v)
+}
+
+// StackFrame_List is a list of StackFrame.
+type StackFrame_List = capnp.StructList[StackFrame]
+
+// NewStackFrame creates a new list of StackFrame.
+func NewStackFrame_List(s *capnp.Segment, sz int32) (StackFrame_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[StackFrame](l), err
+}
+
+// StackFrame_Future is a wrapper for a StackFrame promised by a client call.
+type StackFrame_Future struct{ *capnp.Future }
+
+func (f StackFrame_Future) Struct() (StackFrame, error) {
+	p, err := f.Future.Ptr()
+	return StackFrame(p.Struct()), err
 }
 
 type AddressLease capnp.Client

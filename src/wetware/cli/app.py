@@ -53,6 +53,7 @@ COMMANDS = {
     "top": ("wetware.cli.top", "top", "Show the processes that use the most CPU."),
     "ui": ("wetware.cli.ui", "ui", "Show the cluster in a browser."),
     "logs": ("wetware.cli.logs_command", "logs", "Show the output of a process."),
+    "stack": ("wetware.cli.stack", "stack", "Show where a Python process is."),
     "kill": ("wetware.cli.control", "kill", "Kill processes and their descendants."),
     "pause": ("wetware.cli.control", "pause", "Pause processes until `ww resume`."),
     "resume": ("wetware.cli.control", "resume", "Resume paused processes."),
@@ -91,7 +92,7 @@ COMMANDS = {
 HELP_SECTIONS = {
     "Programs": ("run", "new", "build", "inspect", "session", "mcp", "install"),
     "Nodes and clusters": ("start", "stop", "ls", "cluster", "ui", "doctor", "bench"),
-    "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
+    "Processes": ("ps", "top", "logs", "stack", "kill", "pause", "resume", "wait"),
     "Durable work": ("apply", "apps", "job", "service", "function", "approve"),
     "Data": ("kv", "blob", "cap", "secret"),
     "HTTP gateway": ("gateway", "token", "template", "sandbox"),

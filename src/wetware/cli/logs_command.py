@@ -79,6 +79,7 @@ async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) 
     """Print the streams that are retained, and the exit reason. Raises `RemoteError` if neither stream is."""
     from wetware.cli.render import note
     from wetware.errors import RemoteError
+    from wetware.process.reasons import with_backtrace
     from wetware.spawn.last_lines import END_OFFSET
     from wetware.spawn.process_info import is_crash
 
@@ -100,10 +101,10 @@ async def _print_logs(process: ReconnectingProcess, *, follow: bool, raw: bool) 
             for stderr, length in lengths.items()
         ]
     reason = await process.monitor() if follow and lengths else info.reason
-    if is_crash(reason):
+    if reason is not None and is_crash(reason):
         if any(task.result() for task in printing):
             sys.stderr.write("\n")
-        note(f"process {info.pid} has ended: {reason}")
+        note(f"process {info.pid} has ended: {with_backtrace(reason)}")
     if refusal is not None and not lengths:
         raise refusal
 

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
     from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode, RemoteProcess
+    from wetware.process.call_stacks import ProcessStack
     from wetware.process.reasons import ExitReason
     from wetware.spawn.exports import Proxy
 
@@ -107,6 +108,10 @@ class ReconnectingProcess:
         return await self._call_with_retry(
             lambda process: process.log(stderr=stderr, offset=offset, wait=wait)
         )
+
+    async def stack(self) -> ProcessStack:
+        """Return where the process is, like `RemoteProcess.stack`. Also raises the errors of `log`."""
+        return await self._call_with_retry(lambda process: process.stack())
 
     async def kill(self) -> None:
         """Kill the process and its descendants. Idempotent: no effect if it has already exited.

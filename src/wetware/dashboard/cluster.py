@@ -171,6 +171,11 @@ class ClusterViews:
             text += tail.decode(errors="replace")
         return {"text": text}
 
+    async def stack(self, target: str) -> dict[str, object]:
+        """Return where the threads and tasks of the Python process `PID@NODE` are."""
+        process = await self._fleet.reconnecting_process(parse_target(target), ended=True)
+        return {"text": str(await process.stack())}
+
     async def apply_action(self, action: str, target: Target) -> None:
         """Apply one of `PROCESS_ACTIONS` to a process."""
         if action == "kill":

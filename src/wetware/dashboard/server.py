@@ -187,6 +187,8 @@ class WebUi:
                 return await self._require_cluster_views.cluster.blobs()
             case "GET", "/output":
                 return await self._require_cluster_views.cluster.output(unquote(request.query))
+            case "GET", "/stack":
+                return await self._require_cluster_views.cluster.stack(unquote(request.query))
             case "POST", "/act":
                 return await self._run_action(request)
         raise _HttpError(HTTPStatus.NOT_FOUND, "not found")

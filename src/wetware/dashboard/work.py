@@ -14,7 +14,7 @@ from wetware.admin.accounts import AccountWork
 from wetware.base.typed_values.envelope import opened
 from wetware.dashboard.service import describe_service
 from wetware.errors import LocalError
-from wetware.process.reasons import Killed
+from wetware.process.reasons import Killed, Limit
 from wetware.sandbox.result_values import plain_field
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
@@ -201,6 +201,7 @@ class WorkViews:
         return {
             "state": "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed",
             "reason": self._health.replace_ids_with_names(str(result.reason)),
+            "backtrace": result.reason.backtrace if isinstance(result.reason, Limit) else (),
             "stdout": result.stdout,
             "stderr": result.stderr,
             "value": result.value_repr

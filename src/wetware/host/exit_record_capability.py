@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import LocalError
 from wetware.host.process import new_process_id, output_not_retained_error
+from wetware.host.process_stack import ended_error
 from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
@@ -55,6 +56,10 @@ class ExitRecordFacade(Process_Server):
         begin = min(max(offset - start, 0), len(content))
         end = begin + limit
         return {"content": content[begin:end], "offset": start + begin, "ended": end >= len(content)}
+
+    async def stack(self, *, context: object) -> NoReturn:
+        record = self._checked_record()
+        raise ended_error(record.info.pid, record.reason)
 
     async def bootstrap(self, *, context: object) -> NoReturn:
         raise DisconnectedError(self._description())

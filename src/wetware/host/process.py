@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from wetware.host.handle_charge import HandleCharge, Payer
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.host.web_applications import RunningSite
+    from wetware.process.call_stacks import ProcessStack
     from wetware.process.handle import ProcessHandle
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.services.tcp.tls_work import TlsWork
@@ -390,6 +391,16 @@ class Process:
         if (stream := self.logs[1] if stderr else self.logs[0]) is None:
             raise output_not_retained_error(self.pid, stderr=stderr)
         return await stream.peek(offset, limit, wait=wait)
+
+    async def stack(self) -> ProcessStack:
+        """Return where each thread and asyncio task of a Python process is. The process need not respond.
+
+        Raises:
+            LocalError: the process is not a Python program, has ended, or is both isolated and paused.
+        """
+        from wetware.host.process_stack import stack_of
+
+        return await stack_of(self)
 
     def kill(self) -> CompletedAwaitable:
         """Kill the process and its descendants. Each one stops when it next yields to the scheduler.

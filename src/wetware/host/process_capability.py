@@ -11,9 +11,10 @@ from wetware.capnp.rpc.large_calls import build_for
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError
 from wetware.host.handle_charge import charge_for
+from wetware.host.process_stack import stack_of
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
-from wetware.schema.process_capnp import Process_InfoResults, Process_Server
+from wetware.schema.process_capnp import Process_InfoResults, Process_Server, Process_StackResults
 from wetware.spawn.exports import Exports
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
@@ -23,8 +24,14 @@ if TYPE_CHECKING:
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ExecutorFacade
     from wetware.host.process import Process
+    from wetware.process.call_stacks import CallStack
+    from wetware.schema.process_capnp import (
+        CallStack_Fields,
+        Process_StackResults_Builder,
+        Process_StackResults_Fields,
+        Process_TreeStatusResults_Fields,
+    )
     from wetware.schema.process_capnp import Process as ProcessClient
-    from wetware.schema.process_capnp import Process_TreeStatusResults_Fields
 
 __all__ = ["ProcessFacade", "local_process_of"]
 
@@ -156,6 +163,21 @@ class ProcessFacade(Process_Server):
         )
         return {"content": content, "offset": at, "ended": ended}
 
+    async def stack(self, *, context: object) -> Process_StackResults_Fields | Process_StackResults_Builder:
+        owner, caller = self._executor_facade.owner, self.caller
+        account = None if owner is None else str(owner.name)
+        charge = caller.what.charge_cpu if caller is not None and caller.what is not None else None
+        stack = await self._checked(stack_of, self.process, account, charge)
+        fields: Process_StackResults_Fields = {
+            "threads": [*map(_call_stack_fields, stack.threads)],
+            "tasks": [*map(_call_stack_fields, stack.tasks)],
+            "truncated": stack.truncated,
+        }
+        count = sum(1 + 3 * len(each.frames) for each in (*stack.threads, *stack.tasks))
+        if count < BRIEF_VALUES:
+            return fields
+        return await build_for(context, Process_StackResults.new(), fields, count)
+
     async def address(self, *, context: Any) -> Any:
         self.check()
         return self._executor_facade.remote_nodes.address_of(self)
@@ -213,6 +235,16 @@ async def local_process_of(capability: ProcessClient, executor: Executor) -> Pro
     if isinstance(server, ProcessFacade) and server.process.executor is executor:
         return server.process
     return None
+
+
+def _call_stack_fields(stack: CallStack) -> CallStack_Fields:
+    return {
+        "name": stack.name,
+        "frames": [
+            {"function": each.function, "file": each.file, "line": each.line} for each in stack.frames
+        ],
+        "truncated": stack.truncated,
+    }
 
 
 async def _read_output(stream: Any, limit: int) -> bytes:

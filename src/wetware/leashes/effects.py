@@ -94,7 +94,7 @@ EFFECTS: Final = {
     "process:Process": (
         "wait=monitor=reason kill link=linkLocal>kill unlink=unlinkLocal pause=suspend resume id "
         "writeStdin closeStdin readStdout readStderr log bootstrap address>bootstrap,link,linkLocal,kill "
-        "info=treeStatus"
+        "info=treeStatus stack>log,readStderr"
     ),
     "program:Leashes": "list revoke",
     "program:Program": "questions leashes",

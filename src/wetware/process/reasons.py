@@ -233,13 +233,32 @@ class Limit(_Reason):
         allowed: the amount that is allowed, in the same unit; None if unknown.
         then: how the process exited after its request for more of the resource was refused; empty if the
             limit itself ended the process.
+        backtrace: where a Python program was when it reached a limit on time, starting with the innermost
+            call; otherwise empty. Comparisons and `str` ignore the backtrace.
     """
 
     which: str
     used: float | None = None
     allowed: float | None = None
     then: str = ""
+    backtrace: tuple[str, ...] = ()
     kind: ClassVar[Literal["limit"]] = "limit"
+
+    def __post_init__(self) -> None:
+        if self.backtrace:
+            object.__setattr__(self, "backtrace", _bounded_backtrace(self.backtrace))
+
+    def _compared(self) -> tuple[object, ...]:
+        return self.which, self.used, self.allowed, self.then
+
+    def __eq__(self, other: object) -> bool:
+        return self._compared() == other._compared() if isinstance(other, Limit) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._compared())
+
+    def __repr__(self) -> str:
+        return f"Limit({', '.join(f'{name}={value!r}' for name, value in self._fields().items())})"
 
     @property
     def wait_code(self) -> int:
@@ -265,7 +284,13 @@ class Limit(_Reason):
         return f"{text}, then {self.then}" if self.then else text
 
     def _fields(self) -> dict[str, object]:
-        return {"which": self.which, "used": self.used, "allowed": self.allowed, "then": self.then}
+        return {
+            "which": self.which,
+            "used": self.used,
+            "allowed": self.allowed,
+            "then": self.then,
+            **({"backtrace": [*self.backtrace]} if self.backtrace else {}),
+        }
 
 
 @record(frozen=True, slots=True)
@@ -286,8 +311,7 @@ class Trapped(_Reason):
 
     def __post_init__(self) -> None:
         if self.backtrace:
-            names = tuple(_printable(name[:MAX_FRAME_LENGTH]) for name in self.backtrace[:MAX_FRAMES])
-            object.__setattr__(self, "backtrace", names)
+            object.__setattr__(self, "backtrace", _bounded_backtrace(self.backtrace))
 
     def __eq__(self, other: object) -> bool:
         return self.message == other.message if isinstance(other, Trapped) else NotImplemented
@@ -310,9 +334,13 @@ def _printable(text: str) -> str:
     return "".join(c if c.isprintable() else " " for c in text)
 
 
+def _bounded_backtrace(names: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(_printable(name[:MAX_FRAME_LENGTH]) for name in names[:MAX_FRAMES])
+
+
 def with_backtrace(reason: ExitReason) -> str:
-    """Return a reason as text, followed by one line for each function of a trap's backtrace."""
-    return "\n  in ".join([str(reason), *(reason.backtrace if isinstance(reason, Trapped) else ())])
+    """Return a reason as text, followed by one line for each function of its backtrace."""
+    return "\n  in ".join([str(reason), *(reason.backtrace if isinstance(reason, Trapped | Limit) else ())])
 
 
 @record(frozen=True, slots=True)

@@ -327,7 +327,8 @@ class ProcessTable:
         if entry.reason is not None or entry is self.init:
             raise illegal_stimulus_error(stimulus, entry)
         if entry.state == ENDING:
-            entry.reason = entry.cause or stimulus.reason
+            # The engine's report of the same reason can have a backtrace.
+            entry.reason = stimulus.reason if entry.cause in (None, stimulus.reason) else entry.cause
         else:
             entry.reason = stimulus.reason
             enter_ending_state(entry)

@@ -87,6 +87,27 @@ interface Process {
 
   treeStatus @20 () -> (status :TreeStatus);
   # Combine the reports of the process and its descendants on all nodes, without `waiting`.
+
+  stack @21 () -> (threads :List(CallStack), tasks :List(CallStack), truncated :Bool);
+  # Return where each thread and asyncio task of a Python process is. With `truncated`, some are left out.
+  # Fails for other programs, and after the exit. Nodes before 0.4 do not implement it.
+}
+
+struct CallStack {
+  # The calls of one thread or task. The names come from the program.
+
+  name @0 :Text;
+  frames @1 :List(StackFrame);
+  # The innermost call comes first.
+  truncated @2 :Bool;
+  # True if outer calls are left out.
+}
+
+struct StackFrame {
+  function @0 :Text;
+  file @1 :Text;
+  line @2 :UInt32;
+  # 0 if it is unknown.
 }
 
 interface AddressLease {
@@ -210,6 +231,7 @@ struct ExitReason {
   }
   backtrace @12 :List(Text);
   # For `trapped`: the names of the innermost functions, starting with the one that trapped.
+  # For a `limit` on time: the innermost calls of a Python program.
 }
 
 interface Events {

@@ -361,6 +361,21 @@ class Process_TreeStatusResults_Builder(Process_TreeStatusResults, _rt.StructBui
     init_status: _rt.InitStruct[TreeStatus_Builder] = _rt.init("status")
 class Process_TreeStatusResults_Promise(_rt.PendingCall[Process_TreeStatusResults]): __slots__ = ()
 
+class Process_StackResults(_rt.StructReader, size=(1, 2), id=0x8825f55358b5cc18):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Process_StackResults_Builder"
+    threads: _rt.StructList[CallStack, CallStack_Builder, CallStack_Fields] = _rt.at(0)
+    tasks: _rt.StructList[CallStack, CallStack_Builder, CallStack_Fields] = _rt.at(1)
+    truncated: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Process_StackResults_Fields]) -> Process_StackResults_Builder:
+        return _rt.new_message(Process_StackResults_Builder, fields)
+class Process_StackResults_Builder(Process_StackResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_threads: _rt.InitList[CallStack_Builder] = _rt.init("threads")
+    init_tasks: _rt.InitList[CallStack_Builder] = _rt.init("tasks")
+class Process_StackResults_Promise(_rt.PendingCall[Process_StackResults]): __slots__ = ()
+
 class Process(_rt.Client, id=0xda23f0d3a8250633):
     """A running or ended process. Once it has ended, all calls return immediately."""
     __slots__ = ()
@@ -405,6 +420,8 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     LogResults: _rt.TypeAlias = "Process_LogResults"
     TreeStatusParams: _rt.TypeAlias = "_rt.Empty"
     TreeStatusResults: _rt.TypeAlias = "Process_TreeStatusResults"
+    StackParams: _rt.TypeAlias = "_rt.Empty"
+    StackResults: _rt.TypeAlias = "Process_StackResults"
     Server: _rt.TypeAlias = "Process_Server"
     @_rt.method(0)
     def wait(self) -> Process_WaitResults_Promise:
@@ -497,6 +514,12 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     def tree_status(self) -> Process_TreeStatusResults_Promise:
         """Combine the reports of the process and its descendants on all nodes, without `waiting`."""
         ...
+    @_rt.method(21)
+    def stack(self) -> Process_StackResults_Promise:
+        """Return where each thread and asyncio task of a Python process is. With `truncated`, some are left out.
+        Fails for other programs, and after the exit. Nodes before 0.4 do not implement it.
+        """
+        ...
 class Process_Server(_rt.Server, client=Process):
     __slots__ = ()
     @_rt.abstractmethod
@@ -571,6 +594,37 @@ class Process_Server(_rt.Server, client=Process):
     async def tree_status(
         self, *, context: _rt.CallContext,
     ) -> _rt.Returns[Process_TreeStatusResults, Process_TreeStatusResults_Fields]: ...
+    @_rt.abstractmethod
+    async def stack(
+        self, *, context: _rt.CallContext,
+    ) -> _rt.Returns[Process_StackResults, Process_StackResults_Fields]: ...
+
+class CallStack(_rt.StructReader, size=(1, 2), id=0x902163d0b56e0614):
+    """The calls of one thread or task. The names come from the program."""
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "CallStack_Builder"
+    name: _rt.Text = _rt.at(0)
+    frames: _rt.StructList[StackFrame, StackFrame_Builder, StackFrame_Fields] = _rt.at(1, doc="""The innermost call comes first.""")
+    truncated: _rt.Bool = _rt.at(0, doc="""True if outer calls are left out.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[CallStack_Fields]) -> CallStack_Builder:
+        return _rt.new_message(CallStack_Builder, fields)
+class CallStack_Builder(CallStack, _rt.StructBuilder):
+    __slots__ = ()
+    init_frames: _rt.InitList[StackFrame_Builder] = _rt.init("frames")
+class CallStack_Promise(_rt.PendingCall[CallStack]): __slots__ = ()
+
+class StackFrame(_rt.StructReader, size=(1, 2), id=0xa5053f9d8b3c4e7d):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "StackFrame_Builder"
+    function: _rt.Text = _rt.at(0)
+    file: _rt.Text = _rt.at(1)
+    line: _rt.UInt32 = _rt.at(0, doc="""0 if it is unknown.""")
+    @staticmethod
+    def new(**fields: _rt.Unpack[StackFrame_Fields]) -> StackFrame_Builder:
+        return _rt.new_message(StackFrame_Builder, fields)
+class StackFrame_Builder(StackFrame, _rt.StructBuilder): __slots__ = ()
+class StackFrame_Promise(_rt.PendingCall[StackFrame]): __slots__ = ()
 
 class AddressLease_DeriveResults(_rt.StructReader, size=(0, 2), id=0x90fa2bee83664e24):
     __slots__ = ()
@@ -728,7 +782,9 @@ class ExitReason(_rt.StructReader, size=(3, 4), id=0x8822180def448314):
     limit: _rt.Group[ExitReason_Limit, ExitReason_Limit_Builder] = _rt.at(tag=4)
     trapped: _rt.Text = _rt.at(0, 5)
     node_lost: _rt.Text = _rt.at(0, 6)
-    backtrace: _rt.TextList = _rt.at(2, doc="""For `trapped`: the names of the innermost functions, starting with the one that trapped.""")
+    backtrace: _rt.TextList = _rt.at(2, doc="""For `trapped`: the names of the innermost functions, starting with the one that trapped.
+    For a `limit` on time: the innermost calls of a Python program.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[ExitReason_Fields]) -> ExitReason_Builder:
         return _rt.new_message(ExitReason_Builder, fields)
@@ -838,6 +894,16 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Process_TreeStatusResults_Fields = _rt.TypedDict("Process_TreeStatusResults_Fields", {
         "status": "TreeStatus | TreeStatus_Fields",
+    }, total=False)
+    Process_StackResults_Fields = _rt.TypedDict("Process_StackResults_Fields", {
+        "threads": "_rt.Iterable[CallStack | CallStack_Fields]",
+        "tasks": "_rt.Iterable[CallStack | CallStack_Fields]", "truncated": "bool",
+    }, total=False)
+    CallStack_Fields = _rt.TypedDict("CallStack_Fields", {
+        "name": "str", "frames": "_rt.Iterable[StackFrame | StackFrame_Fields]", "truncated": "bool",
+    }, total=False)
+    StackFrame_Fields = _rt.TypedDict("StackFrame_Fields", {
+        "function": "str", "file": "str", "line": "int",
     }, total=False)
     AddressLease_DeriveResults_Fields = _rt.TypedDict("AddressLease_DeriveResults_Fields", {
         "reference": "_rt.Bytes", "lease": "AddressLease | AddressLease_Server | None",

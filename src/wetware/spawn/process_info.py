@@ -98,9 +98,12 @@ def exit_reason_fields(reason: ExitReason) -> ExitReason_Fields:
             return {"shutdown": True}
         case Linked(origin, via, lost, cause):
             return {"linked": {"origin": str(origin), "via": str(via), "lost": lost, "cause": cause}}
-        case Limit(which, used, allowed, then):
+        case Limit(which, used, allowed, then, backtrace):
             allowed = 0.0 if allowed is None else allowed or -0.0  # a positive zero means "unknown"
-            return {"limit": {"which_": which, "used": used or 0.0, "allowed": allowed, "then": then}}
+            fields: ExitReason_Fields = {
+                "limit": {"which_": which, "used": used or 0.0, "allowed": allowed, "then": then}
+            }
+            return {**fields, "backtrace": [*backtrace]} if backtrace else fields
         case Trapped(message, backtrace):
             return {"trapped": message, "backtrace": [*backtrace]} if backtrace else {"trapped": message}
         case NodeLost(node):
@@ -133,6 +136,7 @@ def reason_of(wire: WireReason, node: str) -> ExitReason:
                 limit.used or None,
                 limit.allowed or (0 if math.copysign(1, limit.allowed) < 0 else None),
                 _sanitize_text(limit.then),
+                tuple(wire.backtrace[:MAX_FRAMES]),
             )
         case "trapped":
             return Trapped(_sanitize_text(wire.trapped), tuple(wire.backtrace[:MAX_FRAMES]))

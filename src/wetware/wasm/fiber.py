@@ -19,6 +19,7 @@ import time
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
+from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
 from wetware.wasm.deferred_warnings import print_warnings
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.launcher import Launcher
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.program import Program
+    from wetware.wasm.python.stack_reader import StackReader
     from wetware.wasm.scheduling.preemption import Clock
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -150,6 +152,7 @@ class Fiber(FiberStreams):
         ),
         *("reserved", "short_slices", "short_writes", "stacks", "state", "suspended", "threads", "unchanged"),
         *("errands", "posix", "subprocess_ns", "waiting_for", "wanted", "wasi", "woken", "yield_now"),
+        "_stack_reader",
     )
 
     def __init__(
@@ -207,6 +210,7 @@ class Fiber(FiberStreams):
         self.reserved = 0
         self.clock_base = 0
         self._phase = 0
+        self._stack_reader: StackReader | None = None
         self.keep: Any = None  # the program's per-process state
         self.handles: Any = None  # a component's resource table
         self.network: Network | None = None  # the network that the guest's sockets reach
@@ -263,6 +267,12 @@ class Fiber(FiberStreams):
         if self._slice_start is not start:  # that thread may since have worked for another process
             return self.cpu_ns
         return self.cpu_ns + now - start[1] - self.host_ns
+
+    def read_stack(self) -> ProcessStack | None:
+        """Return where the process's threads and tasks are; None if it is not Python. Thread-safe."""
+        if (reader := self._stack_reader) is not None:
+            return reader.read()
+        return ProcessStack() if self.program.has_stack else None
 
     def wake(self) -> None:
         """Make the fiber runnable if it is waiting. Thread-safe."""
@@ -449,6 +459,8 @@ class Fiber(FiberStreams):
             self.reason = trap_reason(*failure)
             return True
         phase, self._phase = self._phase, self._phase + 1
+        if not phase:
+            self._stack_reader = self.program.stack_reader(self)
         if self.program.start_next_phase(self, store, phase):
             return False
         self.reason = self.program.outcome(self, store)
@@ -459,6 +471,8 @@ class Fiber(FiberStreams):
 
         Returns the final exit reason, which may name a limit that caused the exit.
         """
+        if (reader := self._stack_reader) is not None:  # first, because another thread may be reading
+            reason, self._stack_reader = reader.close(reason), None
         if (posix := self.posix) is not None and posix is posix.sandbox.root:
             posix.sandbox.close(reason)
         if self.threads is not None:  # before the main thread's store, which owns their memory

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from wetware.wasm.engine import Engine, Module
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.memory.memory_budget import MemoryBudget
+    from wetware.wasm.python.stack_reader import StackReader
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
@@ -110,6 +111,7 @@ class Program:
         counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
         maps: The maximum number of memory maps that a process needs for its own memories.
         explains: Whether a failing process prints its own hints.
+        has_stack: Whether the host can read where a process is (`python/stack_reader.py`).
         serves: Whether the program can handle HTTP requests (`guest/serving`, `wasi2/http/incoming.py`).
         serves_once: Whether a process handles only one request.
         only_serves: Whether the program has nothing to run without a request.
@@ -122,6 +124,7 @@ class Program:
 
     explains: ClassVar[bool] = False
     given_arguments: ClassVar[bool] = False
+    has_stack: ClassVar[bool] = False
     is_component: ClassVar[bool] = False
     is_subprocess: ClassVar[bool] = False
     has_loopback: ClassVar[bool] = True
@@ -325,6 +328,10 @@ class Program:
         Call this only if the process was refused memory. Returns None if the process is intact, or if the
         program's language may keep data at address 0.
         """
+        return None
+
+    def stack_reader(self, _fiber: Guest) -> StackReader | None:
+        """Return the reader of an instantiated process's stack; None unless the program `has_stack`."""
         return None
 
     def release_instance(self, fiber: Guest) -> None:

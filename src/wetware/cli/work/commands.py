@@ -26,6 +26,7 @@ from wetware.cli.work.function_reruns import RerunFunctions, retry_functions
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
 from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
 from wetware.cli.work.listing import list_work
+from wetware.process.reasons import with_backtrace
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.core.job_logs import JobOutput
 from wetware.work.core.records import PAUSED_REASON
@@ -267,7 +268,7 @@ class Output:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return the output and the exit reason."""
-        texts = (self.result.stdout, self.result.stderr, str(self.result.reason))
+        texts = (self.result.stdout, self.result.stderr, with_backtrace(self.result.reason))
         return [Text(text.removesuffix("\n")) for text in texts if text]
 
     def to_json(self) -> dict[str, object]:

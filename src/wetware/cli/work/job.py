@@ -37,6 +37,7 @@ from wetware.cli.work.options import (
     source_spec,
 )
 from wetware.errors import LocalError
+from wetware.process.reasons import with_backtrace
 from wetware.sandbox.result_values import dropped_note, plain_field
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 
@@ -287,7 +288,10 @@ class JobDetails(SilentResult):
         ]
         if result is not None:
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
-            rows += [("end", str(result.reason)), ("value", result.value_repr or repr(plain_field(result)))]
+            rows += [
+                ("end", with_backtrace(result.reason)),
+                ("value", result.value_repr or repr(plain_field(result))),
+            ]
             rows += [("not stored", dropped_note(result)), ("files", files)]
         return [Fields([row for row in rows if row[1]]), *attempt_tables(state.attempts)]
 

@@ -12,6 +12,7 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.render import note
 from wetware.cli.results import Block, SilentResult, Text
 from wetware.cli.streams import escape_filter_for, write_and_flush
+from wetware.process.reasons import with_backtrace
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,7 +37,7 @@ async def existing_state(jobs: Jobs, key: str) -> JobState:
 
 def _outcome(state: JobState, attempt: int) -> str:
     if attempt == state.begun and state.reason is not None:
-        return str(state.reason)
+        return with_backtrace(state.reason)
     error = next((each.error for each in state.attempts if each.number == attempt), "")
     return f"attempt {attempt} failed: {error}" if error else f"attempt {attempt} is running"
 

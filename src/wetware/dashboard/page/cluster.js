@@ -38,12 +38,14 @@ export async function processes(route) {
 }
 
 export async function process({ path: [, key] }) {
-  const [state, output] = await Promise.all([request("/state"), request(`/output?${encodeURIComponent(key)}`).catch((error) => ({ error }))]);
+  const read = (what) => request(`/${what}?${encodeURIComponent(key)}`).catch((error) => ({ error }));
+  const [state, output, stack] = await Promise.all([request("/state"), read("output"), read("stack")]);
   const found = state.processes.find((row) => row.key === key);
   return [
     heading([link("Processes", ["processes"])], key.split("@")[0], stateBadge(found ?? { state: "not running" }), found && processButtons(found)),
     found && facts({ Account: await accountName({ process: key }), Node: nodeLink(found), Name: found.child, Program: found.command, CPU: percent(found.share), Memory: size(found.memory) }),
     section("Output", output.text ? h("div.log", null, h("pre", { tabindex: 0 }, output.text)) : muted(output.error?.message ?? "No output yet.")),
+    section("Stack", stack.text ? h("pre", { tabindex: 0 }, stack.text) : muted(stack.error.message)),
   ];
 }
 

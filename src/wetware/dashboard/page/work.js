@@ -37,6 +37,7 @@ const errorSection = (view) => textSection(view.state === "failed" ? "Traceback 
 
 function outputSections(view) {
   return [
+    textSection("Where it was stopped", view.backtrace?.join("\n"), "bad"),
     textSection("Value", view.value),
     textSection("Standard output", view.stdout),
     view.pictures?.length > 0 && section("Pictures", view.pictures.map(picture)),

@@ -23,14 +23,17 @@ import signal
 import socket
 import weakref
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.errors import LocalError
+from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
 from wetware.wasm.isolation.deadline_thread import DeadlineThread
+from wetware.wasm.isolation.guest_stack import GuestStack
 from wetware.wasm.isolation.messages import (
     Directory,
     MessageError,
@@ -40,8 +43,10 @@ from wetware.wasm.isolation.messages import (
     encode_message,
 )
 from wetware.wasm.isolation.relayed_calls import CallServer
+from wetware.wasm.isolation.stack_requests import StackClient
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
+from wetware.wasm.python.stack_reader import with_location
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT, FileOutput
 
@@ -143,6 +148,7 @@ class IsolatedGuest:
     is_ready = False
     total_bytes = slowed_at_ns = 0
     _deadline_thread: DeadlineThread | None = None
+    _stack: GuestStack | None = None
 
     def __init__(
         self,
@@ -246,7 +252,8 @@ class IsolatedGuest:
             stdin is CLOSED_INPUT or isinstance(stdin, BytesInput)
         )
         later = (self._mirror, self.sandbox, self._relays) if is_session else ()
-        return 2 * (self.worker is None) + sum(not each for each in later)
+        of_worker = 2 + (self.interpreter is not None)
+        return of_worker * (self.worker is None) + sum(not each for each in later)
 
     @property
     def cpu_ns(self) -> int:
@@ -320,6 +327,32 @@ class IsolatedGuest:
             self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._enforce_deadline)
         if self.limits.cpu is not None:
             self._enforce_cpu_limit(self.limits.cpu)
+        if self._stack is not None:
+            self._sample_stack(self._stack)
+
+    def _sample_stack(self, stack: GuestStack) -> None:
+        """Sample the stack as the guest nears a limit on time, because a killed worker cannot report it."""
+        limits: dict[object, tuple[float, float]] = {
+            each: (each.cpu, each.cpu - each.spent / 1e9) for each in self.budgets if each.cpu is not None
+        }
+        if (cpu := self.limits.cpu) is not None:
+            limits["cpu"] = cpu, cpu - self.cpu_ns / 1e9
+        if (deadline := self.limits.deadline) is not None:
+            if self.deadline is None:
+                left = self._timers["deadline"].when() - asyncio.get_running_loop().time()
+            else:
+                left = self.deadline.seconds_left(self.cpu_ns / 1e9)
+            limits["deadline"] = deadline, left
+        if (delay := stack.sample_if_due(limits)) < inf:
+            self._call_later("stack", min(delay, _MAX_DEADLINE_SECONDS), partial(self._sample_stack, stack))
+
+    async def fetch_stack(self, pid: int = 0) -> Callable[[], ProcessStack | None]:
+        """Like `GuestStack.fetch`, for the guest or for the subprocess with this pid in its sandbox."""
+        if self.interpreter is None:
+            return lambda: None
+        if self.suspended:
+            raise LocalError("it is isolated, and its whole worker is stopped while it is paused; resume it")
+        return ProcessStack if self._stack is None else await self._stack.fetch(pid)
 
     def _enforce_deadline(self) -> None:
         if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
@@ -339,6 +372,14 @@ class IsolatedGuest:
         passed: list[socket.socket] = []
         try:
             task, files = self._build_worker_task(passed)
+            if self.interpreter is not None and not is_used:
+                own, other = socket.socketpair()
+                worker.stacks = StackClient(own, asyncio.get_running_loop())
+                other.setblocking(True)
+                files.append(other.fileno())
+                passed.append(other)
+            if self.interpreter is not None and worker.stacks is not None:
+                self._stack = GuestStack(worker.stacks)
             if self.reuse_key is not None:
                 worker.code = worker.code or self._code
                 worker.following, other = pair = socket.socketpair()
@@ -371,6 +412,8 @@ class IsolatedGuest:
         self._send_sandbox_socket()
         if self.suspended:
             worker.signal(signal.SIGSTOP)
+        if self.started.is_set() and self._stack is not None and self.ending is None:
+            self._sample_stack(self._stack)  # a pause has started its clock before it had a worker
         if is_used:
             self._start_clock()
 
@@ -428,6 +471,7 @@ class IsolatedGuest:
             calls=() if self._calls is None else self._calls.names,
             reusable=reusable,
             loads_late=self._code.loads_late,
+            serves_stacks=self.interpreter is not None and not is_used,
             scans_pages=reusable and not is_used and DIRTY_PAGE_SCANNER.is_supported(),
             alarm_seconds=0 if fixed is None else min(fixed, _MAX_DEADLINE_SECONDS) + _ALARM_GRACE_SECONDS,
         )
@@ -656,6 +700,8 @@ class IsolatedGuest:
         worker = self.worker if self._is_reusable else None
         if not (worker and worker.was_measured_recently and self._measured_bytes == worker.held_bytes):
             self.private_memory_bytes()
+        if self._stack is not None:
+            reason = with_location(reason, self._stack.last_sample)
         self.close()
         report(reason)
 
@@ -683,6 +729,7 @@ class IsolatedGuest:
                 part.close()
         self.network = self._snapshot_request = self.sandbox = self.open_sandbox = self._mirror = None
         self._spare_snapshot_files, self._latest_memory, self._calls = [], [], None
+        self._stack = None
         self._code = None  # that of a resumed session holds its pages, its files, and descriptors
         for carrier in self._relays:
             carrier.close()

@@ -77,6 +77,8 @@ READY: Final = 33
 """A new worker's first message: it is confined, and its guest starts now. The payload is `READY_REPORT`."""
 TOTAL_MEMORY: Final = 34
 """Like `MEMORY_SIZE`, but with the shared pages, and only for reports. It precedes the next message."""
+STACK_REPLY: Final = 35
+"""The only message on the socket of `stack_requests.py`."""
 # --- from the node ---
 START_TASK: Final = 16
 INPUT_DATA: Final = 17
@@ -211,8 +213,8 @@ class Task(NamedTuple):
     """The description of the guest that a worker is to run.
 
     The attached descriptors are, in order: the compiled program, its memory image if any, a module's channel,
-    the request stream of a web application, the outputs that are files, the directories, and the socket for
-    the next task. A worker that has run a task before gets no program.
+    the request stream of a web application, the outputs that are files, the directories, the socket for
+    stacks, and the socket for the next task. A worker that has run a task before gets no program.
 
     Attributes:
         cid: The program's CID, in binary form.
@@ -233,6 +235,7 @@ class Task(NamedTuple):
         alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
         is_trial: Whether there is no guest (`trial.py`).
         loads_late: Whether the worker may make memory executable (`late_code.py`).
+        serves_stacks: Whether the socket for `stack_requests.py` is attached.
     """
 
     cid: bytes
@@ -252,6 +255,7 @@ class Task(NamedTuple):
     alarm_seconds: float = 0.0
     is_trial: bool = False
     loads_late: bool = False
+    serves_stacks: bool = False
 
 
 class ExitReport(NamedTuple):
@@ -279,7 +283,8 @@ def decode_exit_report(fields: object) -> ExitReport:
             reason = Trapped(_text(fields, "message"), _backtrace(fields.get("backtrace", [])))
         case Limit.kind:
             used, allowed = _amount(fields, "used"), _amount(fields, "allowed")
-            reason = Limit(_text(fields, "which")[:64], used, allowed, _text(fields, "then"))
+            backtrace = _backtrace(fields.get("backtrace", []))
+            reason = Limit(_text(fields, "which")[:64], used, allowed, _text(fields, "then"), backtrace)
         case _:
             raise _invalid_field("kind")
     used_amounts = _count(fields, "output"), _count(fields, "memory"), _count(fields, "cpu_ns")

@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
     from typing import Literal
 
+    from wetware.process.call_stacks import ProcessStack
     from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.sandbox_access import CommandRequest, FileReply, FileRequest
@@ -128,6 +129,9 @@ class WorkerSubprocess(IsolatedGuest):
         report, self._ended = self._ended, None
         if report is not None:
             report(reason)
+
+    async def fetch_stack(self, pid: int = 0) -> Callable[[], ProcessStack | None]:
+        return await self._root.fetch_stack(pid or self._pid)
 
     def suspend(self) -> None:
         self._send(ToWorker.PAUSE, self._pid, True)

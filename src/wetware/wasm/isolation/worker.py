@@ -9,8 +9,9 @@ Invariants:
 1. The thread blocks in one place, `_wait_for_events`, and only while the guest waits.
 2. Bytes that the guest writes to its channel are sent before the host call returns.
 3. The final message reports the guest's exit. A worker that has not sent it was killed or has crashed.
-4. Only the program, the engines and the watch thread outlive a run (`_Lasting`). The run's memory is reset,
-   and its sockets are closed, before its exit is reported: so each run pays for what it leaves behind.
+4. Only the program, the engines and the worker's threads outlive a run (`_Lasting`). The run's memory is
+   reset, and its sockets are closed, before its exit is reported: so each run pays for what it leaves
+   behind.
 """
 
 from __future__ import annotations
@@ -25,9 +26,11 @@ import select
 import signal
 import socket
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import LocalError
+from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import Exited, ExitReason, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
@@ -37,6 +40,7 @@ from wetware.wasm.isolation.guest_watch import SignalInterrupter, SliceTimer, Wa
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
 from wetware.wasm.isolation.relayed_calls import RelayedCalls
+from wetware.wasm.isolation.stack_requests import StackServer
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
 from wetware.wasm.isolation.system_calls import has_seccomp
 from wetware.wasm.isolation.trial import run_trial
@@ -173,6 +177,11 @@ class SingleFiberScheduler:
     def has_subprocesses(self) -> bool:
         """Whether a subprocess is running or starting."""
         return self._sandbox is not None and not self._sandbox.is_empty
+
+    def read_stack(self, root: Fiber, pid: int) -> ProcessStack | None:
+        """Return the stack of a subprocess, or of the root if `pid` is 0. Thread-safe."""
+        fiber = self._sandbox and self._sandbox.fiber_of(pid) if pid else root
+        return ProcessStack() if fiber is None else fiber.read_stack()
 
     def _poll_once(self) -> bool:
         """Handle messages and transfer bytes without blocking. Return True if anything arrived."""
@@ -487,15 +496,18 @@ class _Lasting:
 
     program: Program | None = None
     watch: WatchdogThread | None = None
+    stacks: StackServer | None = None
 
 
-def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting) -> None:
+def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting, stack_socket: socket.socket | None) -> None:
     program = fiber.program
 
     def make_threads() -> None:
         is_core = isinstance(program, CoreModuleProgram)
         if not is_core or (program.gathers and (task.reusable or task.limits.output is None)):
             lasting.watch = WatchdogThread()
+        if stack_socket is not None:
+            lasting.stacks = StackServer(stack_socket)
 
     program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
     if fiber.wasi is not None and (opened := fiber.wasi.directories):
@@ -519,6 +531,7 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
     if task.is_trial:
         run_trial(task, connection)
     following = socket_from_descriptor(files.pop()) if task.reusable else None
+    stack_socket = socket_from_descriptor(files.pop()) if task.serves_stacks else None
     link = Link(connection)
     scheduler = SingleFiberScheduler(link, engines)
     used, is_reusable = {"memory": 0, "output": 0}, False
@@ -529,11 +542,13 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         if lasting.program is None:
             if task.loads_late:
                 engines.prepare_late_loads()
-            _confine_for(fiber, task, lasting)
+            _confine_for(fiber, task, lasting, stack_socket)
             report = messages.READY_REPORT.pack(time.process_time_ns(), landlock_version(), has_seccomp())
             link.send_in_full(messages.READY, report)
         if lasting.watch is not None:
             _set_up_watchdog(fiber, scheduler, link, lasting.watch)
+        if lasting.stacks is not None:
+            lasting.stacks.read_stack = partial(scheduler.read_stack, fiber)
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
     except Exception as error:  # noqa: BLE001 - as in `SingleFiberScheduler.run`
@@ -542,6 +557,8 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         signal.setitimer(signal.ITIMER_REAL, task.alarm_seconds)
         reason = scheduler.run(fiber, is_last=not task.reusable)
         signal.setitimer(signal.ITIMER_REAL, 0)
+        if lasting.stacks is not None:
+            lasting.stacks.forget()
         scheduler.finish()
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
         if is_reusable := task.reusable and type(reason) is Exited and not scheduler.has_subprocesses:

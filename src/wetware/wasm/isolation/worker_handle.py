@@ -14,6 +14,7 @@ from wetware.base.linux import pidfd_send_signal
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode
+    from wetware.wasm.isolation.stack_requests import StackClient
 
 __all__ = ["Worker"]
 
@@ -37,6 +38,7 @@ class Worker:
         connection: The socket for its current or next run.
         following: The socket for the run after the current one, if there may be one.
         code: The code that a reused worker has loaded. Its files stay charged while this refers to it.
+        stacks: The client for the stacks of its guests, if they are Python programs.
         runs: The number of runs that it has finished.
         held_bytes: Its memory after the last of them.
         charged_cpu_ns: Its CPU time after the last of them.
@@ -44,7 +46,7 @@ class Worker:
 
     __slots__ = (
         *("_clock", "_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
-        *("_measured_at", "code", "number", "pid", "runs"),
+        *("_measured_at", "code", "number", "pid", "runs", "stacks"),
     )
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
@@ -56,6 +58,7 @@ class Worker:
         self.runs = self.held_bytes = self.charged_cpu_ns = 0
         self._measured_at = 0.0
         self.code: WorkerCode | None = None
+        self.stacks: StackClient | None = None
         self._pidfd = pidfd
         # The CPU clock of all its threads, as `clock_getcpuclockid` would return it.
         self._clock = (~pid << 3) | 2
@@ -125,5 +128,7 @@ class Worker:
         self.connection.close()
         if self.following is not None:
             self.following.close()
+        if self.stacks is not None:
+            self.stacks.close()
         self.code = None
         os.close(self._pidfd)

@@ -141,6 +141,10 @@ class WorkerSandbox:
         """Whether no subprocess is running or starting."""
         return not (self._fibers or self._launches or self._loads or self._on_linked)
 
+    def fiber_of(self, pid: int) -> Fiber | None:
+        """Return the fiber of a running subprocess. Thread-safe."""
+        return self._fibers.get(pid)
+
     # --- scheduling ---
     def wake_at(self, fiber: Fiber, deadline: int) -> None:
         """Wake a fiber no later than at a `time.monotonic_ns` time."""

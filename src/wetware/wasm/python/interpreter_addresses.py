@@ -24,10 +24,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from wetware.wasm.unsafe.memory import Region
 
-__all__ = ["InterpreterAddresses", "find_gil", "find_interpreter_addresses"]
+__all__ = [
+    "DEBUG_OFFSETS_COOKIE",
+    "DEBUG_OFFSETS_LAYOUT",
+    "InterpreterAddresses",
+    "find_gil",
+    "find_interpreter_addresses",
+]
 
-_DEBUG_OFFSETS_COOKIE: Final = b"xdebugpy"
-_DEBUG_OFFSETS_LAYOUT: Final = struct.Struct("<94Q")
+DEBUG_OFFSETS_COOKIE: Final = b"xdebugpy"
+DEBUG_OFFSETS_LAYOUT: Final = struct.Struct("<94Q")
 _VERSION, _FREE_THREADED, _RUNTIME_SIZE, _INTERPRETERS, _THREADS, _BREAKER = 0, 1, 2, 4, 8, 88
 _GIL, _GIL_LOCKED = 15, 17
 _PYTHON_VERSION: Final = 0x030E
@@ -100,8 +106,8 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
 
     `find_interpreter_addresses` must already have succeeded for this image.
     """
-    runtime = image.find(_DEBUG_OFFSETS_COOKIE)
-    table = _DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
+    runtime = image.find(DEBUG_OFFSETS_COOKIE)
+    table = DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(DEBUG_OFFSETS_COOKIE))
     (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
     return interpreter + table[_GIL], interpreter + table[_GIL_LOCKED], table[_BREAKER]
 
@@ -111,11 +117,11 @@ def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses
 
     Return None unless the image was taken from wetware's build of CPython 3.14.
     """
-    runtime, printed = image.find(_DEBUG_OFFSETS_COOKIE), image.find(_OUTPUT_MARKER)
+    runtime, printed = image.find(DEBUG_OFFSETS_COOKIE), image.find(_OUTPUT_MARKER)
     if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:
         return None
     try:
-        table = _DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
+        table = DEBUG_OFFSETS_LAYOUT.unpack_from(image, runtime + len(DEBUG_OFFSETS_COOKIE))
         if table[_VERSION] >> 16 != _PYTHON_VERSION or table[_FREE_THREADED]:
             return None
         (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])

@@ -35,6 +35,7 @@ from wetware.wasm.memory.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
 from wetware.wasm.python.program_files import MAX_LOADED_SOURCE_BYTES, ProgramFiles
 from wetware.wasm.python.shipped_wheels import WHEELS_FOLDER
+from wetware.wasm.python.stack_reader import StackReader
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
@@ -143,6 +144,7 @@ class PythonProgram(ComponentProgramBase):
 
     explains = True  # `guest/runner/hints.py`
     serves = True
+    has_stack = True
     given_arguments = True
     has_subprocesses: ClassVar[bool] = True
 
@@ -246,6 +248,10 @@ class PythonProgram(ComponentProgramBase):
             if memory is None
             else partial(self.runner.parts.landmarks.raise_signal, memory.mapping.loan, signal)
         )
+
+    def stack_reader(self, fiber: Guest) -> StackReader | None:
+        memory = fiber.image_memory
+        return None if memory is None else StackReader(memory.mapping.loan, self.runner.parts)
 
     def start_output_buffering(self, fiber: Guest, _store: Store) -> tuple[Region, int] | None:
         memory = fiber.image_memory

@@ -1,0 +1,151 @@
+"""Where the threads and asyncio tasks of a Python process are.
+
+Invariant: the names come from an untrusted program. Each class escapes and shortens its own when it is
+created, so they are printable and bounded whether they came from memory, from a worker or from a peer.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.records import record
+from wetware.process.reasons import MAX_FRAMES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+__all__ = ["MAX_CALL_STACKS", "MAX_DEPTH", "MAX_NAME_LENGTH", "MAX_TOTAL_FRAMES"]
+__all__ += ["CallStack", "ProcessStack", "StackFrame"]
+
+MAX_CALL_STACKS: Final = 200
+"""The maximum number of threads, and of tasks."""
+MAX_DEPTH: Final = 64
+"""The maximum number of frames of one thread or task."""
+MAX_TOTAL_FRAMES: Final = 1500
+MAX_NAME_LENGTH: Final = 100
+_OWN_FOLDERS: Final = ("/0/", "/world/")
+_MIN_BACKTRACE_DEPTH: Final = 5
+_BACKTRACE_NAME_LENGTH: Final = 50
+"""A line of a backtrace has three names, and must keep its line number."""
+
+
+def _escaped(name: str) -> str:
+    """Escape the unprintable characters of a name, and shorten it."""
+    name = _shortened(name, MAX_NAME_LENGTH)
+    return name if name.isprintable() else _shortened(repr(name)[1:-1], MAX_NAME_LENGTH)
+
+
+def _shortened(name: str, length: int) -> str:
+    """Cut off the start of a long name: paths and qualified names have their most specific part last."""
+    return name if len(name) <= length else f"…{name[1 - length :]}"
+
+
+@record(frozen=True, slots=True)
+class StackFrame:
+    """A call that has not returned.
+
+    Attributes:
+        function: The function's qualified name.
+        file: Its file, as in a traceback.
+        line: The current line; 0 if it is unknown.
+    """
+
+    function: str
+    file: str
+    line: int
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "function", _escaped(self.function))
+        object.__setattr__(self, "file", _escaped(self.file))
+
+    @property
+    def is_wetware(self) -> bool:
+        """Whether the function belongs to wetware's own code in the interpreter."""
+        return self.file.startswith(_OWN_FOLDERS)
+
+    def __str__(self) -> str:
+        return f"{self.function} ({self.file}:{self.line or '?'})"
+
+
+@record(frozen=True, slots=True)
+class CallStack:
+    """The calls of one thread or asyncio task.
+
+    Attributes:
+        name: A task's name; for a thread, "main" or its `threading.get_ident()`.
+        frames: The calls, starting with the innermost.
+        truncated: Whether outer calls are missing, because there are too many or they could not be read.
+    """
+
+    name: str
+    frames: tuple[StackFrame, ...] = ()
+    truncated: bool = False
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "name", _escaped(self.name))
+
+
+@record(frozen=True, slots=True)
+class ProcessStack:
+    """The result of `Process.stack`. `str` formats it as `ww stack` does.
+
+    Attributes:
+        threads: The threads, oldest first. There are none while the process is starting.
+        tasks: The asyncio tasks that are not done, oldest first within each thread.
+        truncated: Whether some threads or tasks are missing.
+    """
+
+    threads: tuple[CallStack, ...] = ()
+    tasks: tuple[CallStack, ...] = ()
+    truncated: bool = False
+
+    @classmethod
+    def of(cls, threads: Iterable[CallStack], tasks: Iterable[CallStack], *, truncated: bool) -> ProcessStack:
+        """Take no more from a worker's or a peer's threads and tasks than a walk can produce."""
+        taken: tuple[list[CallStack], list[CallStack]] = [], []
+        frames = 0
+        for kept, stacks in zip(taken, (threads, tasks), strict=True):
+            for stack in stacks:
+                frames += len(stack.frames)
+                if len(kept) == MAX_CALL_STACKS or frames > MAX_TOTAL_FRAMES:
+                    truncated = True
+                    break
+                kept.append(stack)
+        return cls(tuple(taken[0]), tuple(taken[1]), truncated)
+
+    def _labelled(self) -> list[tuple[str, CallStack]]:
+        threads = [(f"thread {each.name}", each) for each in self.threads]
+        return threads + [(f"task {each.name}", each) for each in self.tasks]
+
+    def __str__(self) -> str:
+        lines = []
+        for label, stack in self._labelled():
+            lines.append(label)
+            lines += [f"  in {frame}" for frame in stack.frames]
+            if stack.truncated:
+                lines.append("  (further calls are not shown)")
+            elif not stack.frames:
+                lines.append("  (idle)")
+        if self.truncated:
+            lines.append("(further threads or tasks are not shown)")
+        return "\n".join(lines) or "(no Python code is running yet)"
+
+    def backtrace(self) -> tuple[str, ...]:
+        """Return `Limit.backtrace`: the innermost calls of the first threads and tasks, without ours."""
+        stacks: dict[tuple[StackFrame, ...], str] = {}
+        for label, stack in self._labelled():
+            if frames := tuple(each for each in stack.frames if not each.is_wetware):
+                stacks.setdefault(frames, label)  # many threads or tasks can wait at the same place
+        depth = max(MAX_FRAMES // max(len(stacks), 1), _MIN_BACKTRACE_DEPTH)
+        lines = [
+            _backtrace_line(frame, label if len(stacks) > 1 else "")
+            for frames, label in stacks.items()
+            for frame in frames[:depth]
+        ]
+        return tuple(lines[:MAX_FRAMES])
+
+
+def _backtrace_line(frame: StackFrame, label: str) -> str:
+    function = _shortened(frame.function, _BACKTRACE_NAME_LENGTH)
+    short = StackFrame(function, _shortened(frame.file, _BACKTRACE_NAME_LENGTH), frame.line)
+    return f"{short}, {label}" if label else str(short)
