@@ -42,7 +42,7 @@ asyncio.run(main())
 """
 WALKS_PER_SEED = 100
 MAX_READS = 40 * MAX_VISITS
-MAX_BYTES = 2 * MAX_LINE_TABLE_BYTES * MAX_VISITS // 100
+MAX_BYTES = MAX_LINE_TABLE_BYTES + 1200 * MAX_VISITS  # two names, and a part of a line table
 STRANGE = [-1, 1 << 64, 1.5, "\ud800", "\x1b" * 999, None, True, [], {}, [[]] * 999]
 
 

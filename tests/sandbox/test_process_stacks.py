@@ -104,6 +104,15 @@ async def test_stack_shows_each_thread_and_task(start, mode):
     assert f"blocked (stuck.py:4), thread {thread}" in lines
 
 
+async def test_line_is_right_at_the_end_of_a_long_function(start):
+    body = "    x = max(\n\n        1, 2)\n" * 500
+    async with start(
+        f"import time\ndef long():\n{body}    time.sleep(600)\nlong()", stdout="pipe"
+    ) as process:
+        stack = await stack_with(process, "long (stuck.py:1503)")
+    assert own_calls(stack.threads[0]) == [("long", 1503), ("<module>", 1504)]
+
+
 async def test_task_that_blocks_its_loop_shows_the_blocking_call(start):
     source = "import asyncio, time\ndef nap():\n    time.sleep(600)\nasync def main():\n    nap()\n"
     source += "asyncio.run(main())"

@@ -164,9 +164,9 @@ class ProcessFacade(Process_Server):
         return {"content": content, "offset": at, "ended": ended}
 
     async def stack(self, *, context: object) -> Process_StackResults_Fields | Process_StackResults_Builder:
-        owner, caller = self._executor_facade.owner, self.caller
+        owner, guest = self._executor_facade.owner, self._executor_facade.root
         account = None if owner is None else str(owner.name)
-        charge = caller.what.charge_cpu if caller is not None and caller.what is not None else None
+        charge = None if guest is None else guest.charge_cpu
         stack = await self._checked(stack_of, self.process, account, charge)
         fields: Process_StackResults_Fields = {
             "threads": [*map(_call_stack_fields, stack.threads)],

@@ -180,7 +180,9 @@ class SingleFiberScheduler:
 
     def read_stack(self, root: Fiber, pid: int) -> ProcessStack | None:
         """Return the stack of a subprocess, or of the root if `pid` is 0. Thread-safe."""
-        fiber = self._sandbox and self._sandbox.fiber_of(pid) if pid else root
+        if not pid:
+            return root.read_stack()
+        fiber = None if self._sandbox is None else self._sandbox.fiber_of(pid)
         return ProcessStack() if fiber is None else fiber.read_stack()
 
     def _poll_once(self) -> bool:

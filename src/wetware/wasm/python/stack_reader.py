@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["StackReader", "walk", "with_location"]
 
 MAX_VISITS: Final = MAX_TOTAL_FRAMES
-MAX_LINE_TABLE_BYTES: Final = 100_000
+MAX_LINE_TABLE_BYTES: Final = 50_000
 _MAX_ATTEMPTS: Final = 20
 """How often a thread's frames are read, if they change during the walk."""
 _TIME_LIMITS: Final = frozenset({DEADLINE, NODE_CPU, "cpu", TOTAL_CPU_LIMIT_NAME})
@@ -59,6 +59,8 @@ _DECODERS: Final = {1: codecs.latin_1_decode, 2: codecs.utf_16_le_decode, 4: cod
 """By a string's bytes per character. `bytes.decode` would import a module, which a confined worker cannot."""
 _COMPACT_STRING, _ASCII_STRING = 1 << 5, 1 << 6
 _UTF_8_CACHE_BYTES: Final = 8
+_CHUNK_BYTES: Final = 256
+_MAX_VARINT_BYTES: Final = 6
 _ENTRY_START, _MORE_DIGITS = 0x80, 0x40
 _ONE_LINE_FORMS: Final = range(10, 13)
 _FORMS_WITH_DELTA: Final = (13, 14)
@@ -184,6 +186,9 @@ class _Walk:
             if len(found.frames) == MAX_DEPTH:
                 return found
             stack = max(stack, found, key=lambda each: len(each.frames))
+            self._visits_left -= 1  # an attempt can fail before its first frame
+            if self._visits_left <= 0:
+                break
         return stack
 
     def _task(self, task: int, thread: int) -> CallStack:
@@ -243,19 +248,21 @@ class _Walk:
     def _line(self, table: int, line: int, unit: int) -> int:
         """Return the line of a code unit, given the code's first line. Return 0 if it is unknown."""
         size = min(self._word(table + self._at.bytes_size), self._table_bytes_left)
-        content = self._memory.read(table + self._at.bytes_content, size)
-        for index, head in enumerate(content):
-            if head & _ENTRY_START:
-                form = head >> 3 & 15
-                if form in _FORMS_WITH_DELTA:
-                    line += _signed_varint(content[index + 1 : index + 7])
-                elif form in _ONE_LINE_FORMS:
-                    line += form - _ONE_LINE_FORMS.start
-                unit -= (head & 7) + 1
-                if unit < 0:
-                    self._table_bytes_left -= index + 1
-                    return line if line in _LINE_NUMBERS else 0
-        self._table_bytes_left -= size
+        for start in range(0, size, _CHUNK_BYTES):
+            length = min(size - start, _CHUNK_BYTES + _MAX_VARINT_BYTES)
+            chunk = self._memory.read(table + self._at.bytes_content + start, length)
+            for index, head in enumerate(chunk[:_CHUNK_BYTES], 1):
+                if head & _ENTRY_START:
+                    form = head >> 3 & 15
+                    if form in _FORMS_WITH_DELTA:
+                        line += _signed_varint(chunk[index : index + _MAX_VARINT_BYTES])
+                    elif form in _ONE_LINE_FORMS:
+                        line += form - _ONE_LINE_FORMS.start
+                    unit -= (head & 7) + 1
+                    if unit < 0:
+                        self._table_bytes_left -= index
+                        return line if line in _LINE_NUMBERS else 0
+            self._table_bytes_left -= min(length, _CHUNK_BYTES)
         return 0
 
     def _type_name(self, item: int) -> bytes:
