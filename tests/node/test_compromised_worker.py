@@ -145,7 +145,16 @@ async def test_invalid_stack_from_a_worker_is_refused(reply, monkeypatch):
     with other, contextlib.closing(StackClient(own, asyncio.get_running_loop())) as client:
         other.sendall(reply)
         with pytest.raises(LocalError, match=r"does not answer|violated the protocol"):
-            (await guest_stack.GuestStack(client).fetch(0))()
+            (await guest_stack.GuestStack(client, int).fetch(0, None))()
+
+
+async def test_worker_moves_only_a_bounded_time_from_its_guest_to_a_reader():
+    own, other = socket.socketpair()
+    discounts, charges = [], []
+    with other, contextlib.closing(StackClient(own, asyncio.get_running_loop())) as client:
+        other.sendall(encode_message(0, b"\xff\xff\xff\xffnull"))
+        assert (await guest_stack.GuestStack(client, discounts.append).fetch(0, charges.append))() is None
+    assert discounts == charges == [guest_stack.MAX_WALK_NANOSECONDS]
 
 
 async def test_requests_for_stacks_do_not_pile_up_at_a_silent_worker():
@@ -160,7 +169,7 @@ async def test_requests_for_stacks_do_not_pile_up_at_a_silent_worker():
 
 def test_stack_is_sampled_only_when_the_remaining_time_has_halved():
     sampled = []
-    stack = guest_stack.GuestStack(SimpleNamespace(request=lambda *_: sampled.append(left)))
+    stack = guest_stack.GuestStack(SimpleNamespace(request=lambda *_: sampled.append(left)), int)
     for left in (8, 5, 4, 4, 4, 3, 2, 1.5, 0.5, 0.01, 0.001):
         delay = stack.sample_if_due({"cpu": (8, left)})
     assert (sampled, delay) == ([4, 2, 0.5, 0.01], float("inf"))

@@ -165,7 +165,7 @@ async def test_next_run_in_a_worker_sees_nothing_of_the_previous_one(node, used,
         randoms.append(looked.value.pop("random"))
         assert (looked.value, looked.stdout, looked.stderr, used[-1]) == (clean, "", "", worker)
         # One socket is for the next run, and one for stacks.
-    await until(lambda: sum("socket" in each for each in descriptors_of(worker)) == 2)
+        await until(lambda: sum("socket" in each for each in descriptors_of(worker)) == 2)
     assert len({each for pair in randoms for each in pair}) == 6
     has_pagemap = any("pagemap" in each for each in descriptors_of(worker))
     assert has_pagemap == DIRTY_PAGE_SCANNER.is_supported()

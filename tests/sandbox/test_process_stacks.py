@@ -9,13 +9,12 @@ from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 from waiting import until
 
 from wetware import LocalError, RemoteError, WetwareError, leash
-from wetware.host.executor_capability import ExecutorFacade
 from wetware.host.process import Process
-from wetware.host.process_capability import ProcessFacade
 from wetware.process.call_stacks import MAX_CALL_STACKS, MAX_DEPTH
 from wetware.process.reasons import Limit
 from wetware.process.stimuli import Kill
 from wetware.schema.process_capnp import Process as ProcessClient
+from wetware.wasm.isolation.guest import IsolatedGuest
 
 pytestmark = NEEDS_PYTHON_GUESTS
 
@@ -100,7 +99,8 @@ async def test_stack_shows_each_thread_and_task(start, mode):
         "reader": [("rows", 6), ("read", 9)],
     }
     lines = "\n".join(stack.backtrace())
-    assert f"transfer (stuck.py:14), task {task}" in lines
+    assert "transfer (stuck.py:14), task 1" in lines
+    assert "reader" not in lines
     assert f"blocked (stuck.py:4), thread {thread}" in lines
 
 
@@ -231,14 +231,27 @@ async def test_stack_needs_the_rights_of_the_log(start, tmp_path):
             await process.stack()
 
 
-async def test_guest_that_asks_pays_for_the_walk_and_the_observed_process_does_not(node, start, monkeypatch):
-    charged = []
-    monkeypatch.setattr(Process, "charge_cpu", lambda process, _: charged.append(process))
-    async with await node.spawn(SLEEPER) as asker, start(SLEEPS) as observed:
+@BOTH_MODES
+async def test_guest_that_asks_pays_for_the_walk_and_the_observed_process_does_not(
+    node, start, monkeypatch, mode
+):
+    charged, discounted = [], []
+    monkeypatch.setattr(Process, "charge_cpu", lambda process, _: charged.append(process.pid))
+    monkeypatch.setattr(IsolatedGuest, "_discount_cpu", lambda guest, _: discounted.append(guest))
+    async with start(SLEEPS, isolation=mode) as observed:
         await stack_with(observed, "nap (")
-        facade = ProcessFacade(ExecutorFacade(node.guests, asker), observed)
-        assert (await facade.stack(context=None))["threads"]
-    assert charged == [asker]
+        discounted.clear()
+        result = await node.run("str(await (await get()).stack())", capabilities={"get": lambda: observed})
+        assert discounted == [observed.fiber] * (mode == "process")
+    assert "nap (stuck.py:3)" in result.value
+    assert len(set(charged)) == 1
+    assert observed.pid not in charged
+
+
+def test_reason_that_an_earlier_version_has_pickled_has_no_backtrace():
+    reason = Limit.__new__(Limit)
+    reason.__setstate__(["cpu", 2, 1, ""])
+    assert (reason, reason.backtrace) == (Limit("cpu", 2, 1), ())
 
 
 @BOTH_MODES

@@ -105,6 +105,8 @@ def _get_state(self: Any) -> list[Any]:
 
 
 def _set_state(self: Any, state: list[Any]) -> None:
+    if len(state) < len(self.__record_fields__):  # an earlier version has pickled it, with fewer fields
+        state = _get_state(type(self)(*state))
     for name, value in zip(self.__record_fields__, state, strict=True):
         object.__setattr__(self, name, value)
 

@@ -16,12 +16,10 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from wetware.base.versions import OutdatedNodesError
 from wetware.capnp.client import Client
-from wetware.capnp.rpc.exceptions import DisconnectedError, UnimplementedError
+from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.client.reconnecting import ReconnectingProcess
 from wetware.errors import ClosedError, LocalError
-from wetware.process.call_stacks import MAX_DEPTH, CallStack, ProcessStack, StackFrame
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import process_info_from_wire, reason_of
@@ -33,7 +31,6 @@ if TYPE_CHECKING:
     from wetware.client.remote_site import RemoteSite
     from wetware.process.reasons import ExitReason
     from wetware.schema.core_capnp import Started as WireStarted
-    from wetware.schema.process_capnp import CallStack as WireCallStack
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.usage import Usage
@@ -156,35 +153,12 @@ class RemoteProcess(ProcessHandle):
             self._share.apply_totals(info.usage)
         return info
 
-    async def stack(self) -> ProcessStack:
-        """Return where each thread and asyncio task of a Python process is. The process need not respond.
-
-        Raises:
-            RemoteError: the process is not a Python program, has ended, or is both isolated and paused.
-            OutdatedNodesError: its node is older than version 0.4.
-        """
-        try:
-            reply = await self.node.ask(self.capability.stack())
-        except UnimplementedError:
-            raise OutdatedNodesError(
-                f"cannot read the stack of process {self.address}: its node is older than wetware 0.4; "
-                "upgrade that node"
-            ) from None
-        return ProcessStack.of(
-            map(_call_stack_of, reply.threads), map(_call_stack_of, reply.tasks), truncated=reply.truncated
-        )
-
     def add_usage_to(self, usage: Usage) -> None:
         """Add the resources that the process and its descendants use to `usage`."""
         self._share = RemoteUsage(usage, self.info)
 
     def __repr__(self) -> str:
         return f"<process {self.address}>"
-
-
-def _call_stack_of(wire: WireCallStack) -> CallStack:
-    frames = tuple(StackFrame(each.function, each.file, each.line) for each in wire.frames[:MAX_DEPTH])
-    return CallStack(wire.name, frames, wire.truncated or len(wire.frames) > MAX_DEPTH)
 
 
 async def _as_capability(process: Any) -> Any:

@@ -21,6 +21,7 @@ from wetware.spawn.process_info import exit_reason_fields, info_fields
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ExecutorFacade
     from wetware.host.process import Process
@@ -164,9 +165,10 @@ class ProcessFacade(Process_Server):
         return {"content": content, "offset": at, "ended": ended}
 
     async def stack(self, *, context: object) -> Process_StackResults_Fields | Process_StackResults_Builder:
-        owner, guest = self._executor_facade.owner, self._executor_facade.root
-        account = None if owner is None else str(owner.name)
-        charge = None if guest is None else guest.charge_cpu
+        # The caller pays. This capability may have come from another process, such as the observed one.
+        sender: Sender | None = getattr(context, "sender", None)
+        account = None if sender is None else sender.account
+        charge = None if sender is None else sender.on_cpu
         stack = await self._checked(stack_of, self.process, account, charge)
         fields: Process_StackResults_Fields = {
             "threads": [*map(_call_stack_fields, stack.threads)],

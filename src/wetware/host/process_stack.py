@@ -1,7 +1,8 @@
 """Reads the stack of a local process, whether it runs in the node or in a worker.
 
 Invariant: the event loop's part is one bounded step, in the turn of the account that asks. A guest that asks
-is charged for that step. The observed process is not, or the right to read would let its holder end it.
+is charged for that step, and for a worker's part. The observed process is not, or the right to read would let
+its holder end it.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ __all__ = ["ended_error", "stack_of"]
 async def stack_of(
     process: Process, account: Hashable = None, charge: Callable[[int], None] | None = None
 ) -> ProcessStack:
-    """Return a process's stack, as `Process.stack` does. `charge` gets the node's CPU time in nanoseconds."""
+    """Return a process's stack, as `Process.stack` does. `charge` gets the CPU time in nanoseconds."""
     fiber = process.fiber
     try:
         if isinstance(fiber, Fiber):
             read = fiber.read_stack
         else:
-            read = await fiber.fetch_stack()
+            read = await fiber.fetch_stack(0, charge)
         stack = await in_turns(_one_step(read), charge, account)
     except LocalError as error:
         _check_is_alive(process)

@@ -113,14 +113,11 @@ class ProcessStack:
                 kept.append(stack)
         return cls(tuple(taken[0]), tuple(taken[1]), truncated)
 
-    def _labelled(self) -> list[tuple[str, CallStack]]:
-        threads = [(f"thread {each.name}", each) for each in self.threads]
-        return threads + [(f"task {each.name}", each) for each in self.tasks]
-
     def __str__(self) -> str:
         lines = []
-        for label, stack in self._labelled():
-            lines.append(label)
+        labelled = [("thread", each) for each in self.threads] + [("task", each) for each in self.tasks]
+        for kind, stack in labelled:
+            lines.append(f"{kind} {stack.name}")
             lines += [f"  in {frame}" for frame in stack.frames]
             if stack.truncated:
                 lines.append("  (further calls are not shown)")
@@ -133,7 +130,10 @@ class ProcessStack:
     def backtrace(self) -> tuple[str, ...]:
         """Return `Limit.backtrace`: the innermost calls of the first threads and tasks, without ours."""
         stacks: dict[tuple[StackFrame, ...], str] = {}
-        for label, stack in self._labelled():
+        # A task's name can have the program's data, and an exit reason needs fewer rights than the log.
+        labelled = [(f"thread {each.name}", each) for each in self.threads]
+        labelled += [(f"task {number}", each) for number, each in enumerate(self.tasks, 1)]
+        for label, stack in labelled:
             if frames := tuple(each for each in stack.frames if not each.is_wetware):
                 stacks.setdefault(frames, label)  # many threads or tasks can wait at the same place
         depth = max(MAX_FRAMES // max(len(stacks), 1), _MIN_BACKTRACE_DEPTH)

@@ -16,10 +16,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, overload
 
 from wetware.base.lines import lines
+from wetware.base.versions import OutdatedNodesError
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import EncodeError
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.stream import drained
 from wetware.errors import BrokenError
+from wetware.process.call_stacks import MAX_DEPTH, CallStack, ProcessStack, StackFrame
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.exports import Exports, Proxy
@@ -30,6 +33,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.process.reasons import ExitReason
+    from wetware.schema.process_capnp import CallStack as WireCallStack
 
 __all__ = ["CHUNK_BYTES", "Input", "Output", "ProcessCapability", "ProcessHandle", "client_of"]
 
@@ -218,6 +222,23 @@ class ProcessHandle:
         response = await (request if wait else self._ask(request))
         return response.offset, bytes(response.content), response.ended
 
+    async def stack(self) -> ProcessStack:
+        """Return where each thread and asyncio task of a Python process is. The process need not respond.
+
+        Raises:
+            RemoteError: The process is not a Python program, has ended, or is both isolated and paused.
+            OutdatedNodesError: Its node is older than version 0.4.
+        """
+        try:
+            reply = await self._ask(self.client.stack())
+        except UnimplementedError:
+            raise OutdatedNodesError(
+                "cannot read the stack of this process: its node is older than wetware 0.4; upgrade that node"
+            ) from None
+        return ProcessStack.of(
+            map(_call_stack_of, reply.threads), map(_call_stack_of, reply.tasks), truncated=reply.truncated
+        )
+
     @overload
     async def bootstrap(self) -> Proxy: ...
     @overload
@@ -234,6 +255,11 @@ class ProcessHandle:
         with contextlib.suppress(BrokenError):  # the process's node is lost or unresponsive
             await self.kill()
             await self.monitor()
+
+
+def _call_stack_of(wire: WireCallStack) -> CallStack:
+    frames = tuple(StackFrame(each.function, each.file, each.line) for each in wire.frames[:MAX_DEPTH])
+    return CallStack(wire.name, frames, wire.truncated or len(wire.frames) > MAX_DEPTH)
 
 
 class ReceivedProcess(ProcessHandle):

@@ -92,7 +92,9 @@ async def run_on_clock(
             clock.close()
     for clock in clocks:
         if isinstance(result.reason, Limit) and result.reason.which == DEADLINE:
-            result = replaced(result, reason=clock.verdict())
+            verdict = clock.verdict()
+            reason = Limit(verdict.which, verdict.used, verdict.allowed, backtrace=result.reason.backtrace)
+            result = replaced(result, reason=reason)
         if clock.waited:
             result = replaced(result, seconds=result.seconds - clock.waited)
     return result

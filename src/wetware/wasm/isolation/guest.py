@@ -26,6 +26,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
+from wetware.base.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import ExitReason, Limit, Trapped
@@ -267,6 +268,10 @@ class IsolatedGuest:
         self._cpu_ns += nanoseconds
         self._cpu_before -= nanoseconds
 
+    def _discount_cpu(self, nanoseconds: int) -> None:
+        """Leave out CPU time that the worker has spent for someone else."""
+        self._cpu_before += nanoseconds
+
     @property
     def output_used(self) -> int:
         """The bytes that the guest has printed. Output written directly to files is counted at exit."""
@@ -335,6 +340,7 @@ class IsolatedGuest:
         limits: dict[object, tuple[float, float]] = {
             each: (each.cpu, each.cpu - each.spent / 1e9) for each in self.budgets if each.cpu is not None
         }
+        speed = usable_cpus() if limits else 1  # other processes use up a budget too
         if (cpu := self.limits.cpu) is not None:
             limits["cpu"] = cpu, cpu - self.cpu_ns / 1e9
         if (deadline := self.limits.deadline) is not None:
@@ -343,16 +349,18 @@ class IsolatedGuest:
             else:
                 left = self.deadline.seconds_left(self.cpu_ns / 1e9)
             limits["deadline"] = deadline, left
-        if (delay := stack.sample_if_due(limits)) < inf:
+        if (delay := stack.sample_if_due(limits) / speed) < inf:
             self._call_later("stack", min(delay, _MAX_DEADLINE_SECONDS), partial(self._sample_stack, stack))
 
-    async def fetch_stack(self, pid: int = 0) -> Callable[[], ProcessStack | None]:
+    async def fetch_stack(
+        self, pid: int, charge: Callable[[int], None] | None
+    ) -> Callable[[], ProcessStack | None]:
         """Like `GuestStack.fetch`, for the guest or for the subprocess with this pid in its sandbox."""
         if self.interpreter is None:
             return lambda: None
         if self.suspended:
             raise LocalError("it is isolated, and its whole worker is stopped while it is paused; resume it")
-        return ProcessStack if self._stack is None else await self._stack.fetch(pid)
+        return ProcessStack if self._stack is None else await self._stack.fetch(pid, charge)
 
     def _enforce_deadline(self) -> None:
         if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
@@ -379,7 +387,7 @@ class IsolatedGuest:
                 files.append(other.fileno())
                 passed.append(other)
             if self.interpreter is not None and worker.stacks is not None:
-                self._stack = GuestStack(worker.stacks)
+                self._stack = GuestStack(worker.stacks, self._discount_cpu)
             if self.reuse_key is not None:
                 worker.code = worker.code or self._code
                 worker.following, other = pair = socket.socketpair()

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
-from wetware.wasm.isolation.messages import MessageError
+from wetware.wasm.isolation.messages import U32, MessageError
 from wetware.wasm.isolation.stack_requests import decode_stack
 
 if TYPE_CHECKING:
@@ -22,24 +22,29 @@ __all__ = ["GuestStack"]
 
 REPLY_TIMEOUT_SECONDS: Final = 10.0
 MIN_REQUEST_INTERVAL_SECONDS: Final = 0.1
-"""A worker's CPU time is its guest's, so readers must not be able to keep the worker busy."""
+"""The guest waits for the GIL during a walk, so readers must not be able to keep the worker busy."""
+MAX_WALK_NANOSECONDS: Final = 50_000_000
+"""The most CPU time that a worker's report can move from its guest to a reader."""
 LAST_SAMPLE_SECONDS: Final = 0.01
 """With less time left than this, a further sample would hardly arrive before the kill."""
 _IDLE_CHECK_SECONDS: Final = 0.05
 
 
 class GuestStack:
-    """Requests the stacks of one run from its worker."""
+    """Requests the stacks of one run from its worker. `discount` gets the CPU time of each reader's walk."""
 
-    def __init__(self, client: StackClient) -> None:
+    def __init__(self, client: StackClient, discount: Callable[[int], None]) -> None:
         self._client = client
+        self._discount = discount
         self._turn = asyncio.Lock()
         self._next_request = 0.0
         self._sample = b""
         self._thresholds: dict[object, float] = {}
         self._last_limits: dict[object, tuple[float, float]] = {}
 
-    async def fetch(self, pid: int) -> Callable[[], ProcessStack | None]:
+    async def fetch(
+        self, pid: int, charge: Callable[[int], None] | None
+    ) -> Callable[[], ProcessStack | None]:
         """Wait for the worker's reply, and return a function that decodes it. Both raise `LocalError`."""
         loop = asyncio.get_running_loop()
         replies: asyncio.Queue[bytes] = asyncio.Queue()
@@ -50,7 +55,11 @@ class GuestStack:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(REPLY_TIMEOUT_SECONDS):
                     if reply := await replies.get():
-                        return partial(_decode, reply)
+                        nanoseconds = min(int.from_bytes(reply[: U32.size], "little"), MAX_WALK_NANOSECONDS)
+                        self._discount(nanoseconds)
+                        if charge is not None:
+                            charge(nanoseconds)
+                        return partial(_decode, reply[U32.size :])
         raise LocalError("its worker does not answer; try again, or kill the process")
 
     def sample_if_due(self, limits: dict[object, tuple[float, float]]) -> float:
@@ -79,7 +88,7 @@ class GuestStack:
         return delay
 
     def _keep_sample(self, reply: bytes) -> None:
-        self._sample = reply or self._sample
+        self._sample = reply[U32.size :] or self._sample
 
     def last_sample(self) -> ProcessStack:
         """Return the last sample, or an empty stack if there is no valid one."""

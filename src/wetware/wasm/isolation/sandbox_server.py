@@ -130,8 +130,10 @@ class WorkerSubprocess(IsolatedGuest):
         if report is not None:
             report(reason)
 
-    async def fetch_stack(self, pid: int = 0) -> Callable[[], ProcessStack | None]:
-        return await self._root.fetch_stack(pid or self._pid)
+    async def fetch_stack(
+        self, pid: int, charge: Callable[[int], None] | None
+    ) -> Callable[[], ProcessStack | None]:
+        return await self._root.fetch_stack(pid or self._pid, charge)
 
     def suspend(self) -> None:
         self._send(ToWorker.PAUSE, self._pid, True)

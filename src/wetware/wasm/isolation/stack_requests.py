@@ -5,7 +5,8 @@ Python worker has a second socket for all its runs, and a thread that serves onl
 
 Invariants:
 
-1. A request is the pid of a subprocess in its sandbox, or 0 for the root. Replies are JSON, in order.
+1. A request is the pid of a subprocess in its sandbox, or 0 for the root. Replies are in order, and have
+   the nanoseconds of the walk, and then JSON.
 2. Replies are untrusted. The node reads the socket only while it awaits one, and bounds and validates it.
 3. Nothing waits for a worker before killing it. A guest that nears a limit on time is sampled in advance,
    each time that the remaining time has halved, and its exit reason gets the last sample.
@@ -17,6 +18,7 @@ import _thread
 import contextlib
 import json
 import socket
+import time
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
@@ -38,6 +40,7 @@ __all__ = ["StackClient", "StackServer", "decode_stack", "encode_stack"]
 
 MAX_UNANSWERED_REQUESTS: Final = 16
 _RECEIVE_BYTES: Final = 64 * 1024
+_MAX_U32: Final = (1 << 32) - 1
 
 
 class StackServer:
@@ -57,10 +60,13 @@ class StackServer:
         self.read_stack: Callable[[int], ProcessStack | None] = lambda _: ProcessStack()
 
     def _serve(self) -> None:
-        with contextlib.suppress(OSError):  # the node has closed the socket
+        # After any error, the node must see the end of the socket, and not wait for replies.
+        with self._socket, contextlib.suppress(OSError):  # the node has closed the socket
             while request := self._socket.recv(U32.size, socket.MSG_WAITALL):
-                stack = self.read_stack(U32.unpack(request)[0])
-                self._socket.sendall(encode_message(STACK_REPLY, encode_stack(stack)))
+                began = time.thread_time_ns()
+                content = encode_stack(self.read_stack(U32.unpack(request)[0]))
+                spent = U32.pack(min(time.thread_time_ns() - began, _MAX_U32))
+                self._socket.sendall(encode_message(STACK_REPLY, spent + content))
 
 
 class StackClient:
@@ -75,7 +81,7 @@ class StackClient:
 
     def request(self, pid: int, callback: Callable[[bytes], object]) -> None:
         """Request a stack. `callback` gets the undecoded reply, or empty bytes if there will be none."""
-        if len(self._callbacks) >= MAX_UNANSWERED_REQUESTS:
+        if len(self._callbacks) >= MAX_UNANSWERED_REQUESTS or pid > _MAX_U32:  # a worker chooses its pids
             callback(b"")
             return
         try:
@@ -128,7 +134,7 @@ def encode_stack(stack: ProcessStack | None) -> bytes:
     content = json.dumps(
         [rows(stack.threads), rows(stack.tasks), stack.truncated], ensure_ascii=False
     ).encode()
-    if len(content) <= MAX_MESSAGE_BYTES:
+    if U32.size + len(content) <= MAX_MESSAGE_BYTES:
         return content
     threads = stack.threads if stack.tasks else stack.threads[: len(stack.threads) // 2]
     return encode_stack(ProcessStack(threads, stack.tasks[: len(stack.tasks) // 2], truncated=True))

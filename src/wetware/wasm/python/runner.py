@@ -104,7 +104,7 @@ _GUEST_SOURCE_PATHS: Final = (
     *("pool/__init__.py", "pool/supervisor.py", "pool/failover.py", "pool/tree_reports.py"),
     *("pool/core/__init__.py", "pool/core/supervision.py", "pool/core/placement.py"),
     "pool/core/child_history.py",
-    *("process/__init__.py", "process/reasons.py"),
+    *("process/__init__.py", "process/reasons.py", "process/call_stacks.py"),
     *("cluster/__init__.py", "cluster/core/__init__.py", "cluster/core/load.py"),
     *("kv/__init__.py", "kv/client.py"),
     *("kv/core/__init__.py", "kv/core/transaction.py"),

@@ -40,6 +40,8 @@ __all__ = ["StackReader", "walk", "with_location"]
 
 MAX_VISITS: Final = MAX_TOTAL_FRAMES
 MAX_LINE_TABLE_BYTES: Final = 50_000
+_SHARE_AT_KILL: Final = 0.25
+"""The part of both limits for a backtrace. It is short, and the process's end waits for it."""
 _MAX_ATTEMPTS: Final = 20
 """How often a thread's frames are read, if they change during the walk."""
 _TIME_LIMITS: Final = frozenset({DEADLINE, NODE_CPU, "cpu", TOTAL_CPU_LIMIT_NAME})
@@ -86,17 +88,17 @@ class StackReader:
         self._interpreter = interpreter
         self._lock = threading.Lock()
 
-    def read(self) -> ProcessStack:
+    def read(self, share: float = 1.0) -> ProcessStack:
         """Return the process's stack, which is empty after `close`."""
         with self._lock:
             if self._memory is None:
                 return ProcessStack()
             layout = layout_of(self._interpreter)
-            return ProcessStack(truncated=True) if layout is None else walk(self._memory, layout)
+            return ProcessStack(truncated=True) if layout is None else walk(self._memory, layout, share)
 
     def close(self, reason: ExitReason) -> ExitReason:
         """Give up the memory of a process that has stopped. Return its reason, as `with_location` does."""
-        reason = with_location(reason, self.read)
+        reason = with_location(reason, lambda: self.read(_SHARE_AT_KILL))
         with self._lock:
             self._memory = None
         return reason
@@ -109,20 +111,20 @@ def with_location(reason: ExitReason, stack: Callable[[], ProcessStack]) -> Exit
     return Limit(reason.which, reason.used, reason.allowed, reason.then, stack().backtrace())
 
 
-def walk(memory: Region, layout: StackLayout) -> ProcessStack:
-    """Return the threads and tasks in a memory."""
-    return _Walk(memory, layout).process_stack()
+def walk(memory: Region, layout: StackLayout, share: float = 1.0) -> ProcessStack:
+    """Return the threads and tasks in a memory, within this share of the limits on work."""
+    return _Walk(memory, layout, share).process_stack()
 
 
 class _Walk:
     """One walk, with the work that it has left. Its methods take addresses in the guest's memory."""
 
-    def __init__(self, memory: Region, layout: StackLayout) -> None:
+    def __init__(self, memory: Region, layout: StackLayout, share: float) -> None:
         self._memory = memory
         self._word = memory.read_u32
         self._at = layout
-        self._visits_left = MAX_VISITS
-        self._table_bytes_left = MAX_LINE_TABLE_BYTES
+        self._visits_left = int(share * MAX_VISITS)
+        self._table_bytes_left = int(share * MAX_LINE_TABLE_BYTES)
         self._type_names: dict[int, bytes] = {}
         self._frames: dict[tuple[int, int], StackFrame] = {}
 
@@ -214,10 +216,14 @@ class _Walk:
         return self._memory.read(generator + self._at.generator_state, 1)
 
     def _task_name(self, task: int) -> str:
-        name = self._word(task + self._at.task_name)
+        at, word = self._at, self._word
+        name = word(task + at.task_name)
         if self._type_name(name) == b"int":  # asyncio formats a default name only when it is asked for
-            return f"Task-{self._word(name + self._at.digits)}"
-        return self._text(name)
+            return f"Task-{word(name + at.digits)}"
+        text = self._text(name)
+        # The guest may have freed the task or its name meanwhile, and reused the memory for a variable.
+        link = task + at.task_link
+        return text if word(task + at.task_name) == name and word(word(link) + 4) == link else "?"
 
     def _place(self, frame: int) -> tuple[int, int]:
         """Return a frame's code object and instruction."""
