@@ -190,6 +190,7 @@ async def test_python_subprocess_has_its_own_stack(node, start, mode):
         (child,) = await until(lambda: [each for each in node.ps() if each.ppid == root.pid])
         await stack_with(node.guests.executor.find(child.pid), "nap (<string>:3)")
         assert "nap" not in str(await stack_with(root, "<module> (stuck.py:2)"))
+    await until(lambda: not node.ps())  # the subprocess ends after its root
 
 
 @SLOW
