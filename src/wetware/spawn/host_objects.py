@@ -84,6 +84,7 @@ if TYPE_CHECKING:
     from wetware.spawn.typed import Arguments
 
 __all__ = [
+    "EXIT_HANDLERS",
     "MAX_ARGUMENT_BYTES",
     "MAX_DECODED_BYTES",
     "REPORTED_ERRORS",
@@ -110,6 +111,8 @@ SLOW_CALL_SECONDS: Final = 0.2
 """The time for which a function may block the event loop without a warning."""
 STALL_SECONDS: Final = 5.0
 """The time for which a call may wait for an object's other calls without a warning."""
+EXIT_HANDLERS: Final[list[Callable[[SystemExit], None]]] = []
+"""In an actor, has the function that ends the process if a method calls `sys.exit`."""
 _ARRIVAL_BYTES: Final = 512
 _OLD_CALLERS_MESSAGE: Final = "the function has run, but its result has a handle, which needs wetware 0.4"
 _clock: Final[Callable[[], float]] = float if _IS_GUEST else monotonic  # a guest blocks only itself
@@ -542,6 +545,10 @@ class _ExportedObject(HostObject_Server):
                 except Exception as problem:  # noqa: BLE001 - so may the exception's fields
                     return _error_reply(_error_for_guest(problem, call_in, has_started=True, has_run=True))
             return _error_reply(_error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
+        except SystemExit as end:
+            for handler in EXIT_HANDLERS:
+                handler(end)
+            raise
         finally:
             self._semaphore.release()
 
