@@ -22,6 +22,7 @@ from wetware.blocking import call_on, close_at_exit
 from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
 from wetware.sandbox.core.losses import notice_of
+from wetware.sandbox.function_calls import call_function
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
@@ -195,6 +196,7 @@ class AsyncSandbox:
         placement = Placement(given.get("cluster"), needs_cluster=is_kept)
         self.name = given.get("name")
         self._core = _Core(placement, partial(_start_backend, placement, given))
+        self._typed = typed
         self._is_stored = self.name is not None or given.get("id") is not None
         self._may_install = is_kept or bool(given.get("installable"))
 
@@ -255,6 +257,33 @@ class AsyncSandbox:
 
         return await streaming(run, given.get("on_output"))
 
+    async def call(
+        self,
+        name: str,
+        /,
+        *args: object,
+        kwargs: Mapping[str, object] | None = None,
+        timeout: float | str | None = None,  # noqa: ASYNC109 - as for `run`
+    ) -> Result:
+        """Call a plain or async function that its code has defined, as one step. It sets no variable.
+
+        The result is that of `run`: a failure, or a missing function, gives one that is not `ok`. Values keep
+        their types, unless the sandbox has `typed=False`.
+
+        Args:
+            name: The global variable that holds the function.
+            *args: Its arguments, which cannot be handles or functions.
+            kwargs: Its keyword arguments.
+            timeout: As for `run`.
+        """
+        return await call_function(
+            lambda source, values: self.run(source, values=values, timeout=timeout),
+            self._typed,
+            name,
+            args,
+            kwargs,
+        )
+
     async def install(self, *requirements: str, timeout: float | str = _INSTALL_SECONDS) -> Result:  # noqa: ASYNC109 - it interrupts pip
         """Install packages with pip, if `installable` or the template allows them. Return pip's output.
 
@@ -276,6 +305,7 @@ class AsyncSandbox:
         async def fork(backend: Backend) -> AsyncSandbox:
             copy, core = AsyncSandbox(), _Core(self._core.placement, partial(backend.fork, force=force))
             copy._core, copy._may_install = core, self._may_install
+            copy._typed = self._typed
             await core.open()
             return copy
 

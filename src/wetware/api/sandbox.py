@@ -174,6 +174,7 @@ class Sandbox(Blocking[AsyncSandbox]):
         self.files, self.commands = BlockingFiles(ready(box.files)), BlockingCommands(ready(box.commands))
 
     run = blocking(AsyncSandbox.run)
+    call = blocking(AsyncSandbox.call)
     install = blocking(AsyncSandbox.install)
     restart = blocking(AsyncSandbox.restart)
     fork = blocking_as(_blocking_sandbox, AsyncSandbox.fork)

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
 __all__ = [
+    "CALL_SOURCE",
+    "CALL_VARIABLE",
     "FILES_VARIABLE",
     "JOB_VARIABLE",
     "MAX_FILE_BYTES",
@@ -61,6 +63,10 @@ TYPED_VARIABLE: Final = "__typed_request__"
 TYPED_SOURCE: Final = f"""del {TYPED_VARIABLE}
 raise RuntimeError("`typed` needs an interpreter of wetware 0.4: upgrade the node, or use a new session")"""
 """The source of every typed request (`sandbox/typed_runs.py`). It must never change."""
+CALL_VARIABLE: Final = "__call_request__"
+CALL_SOURCE: Final = f"""del {CALL_VARIABLE}
+raise RuntimeError("`call` needs an interpreter of wetware 0.4: upgrade the node, or use a new session")"""
+"""The source of every call of a function (`sandbox/function_calls.py`). It must never change."""
 
 _REQUEST_PREFIX: Final = '{"token":"'
 _REQUEST_SEPARATOR: Final = '","source":"'

@@ -78,6 +78,10 @@ _create_task: Final = asyncio.create_task
 _built_in_input: Final = input
 _MAX_SHORT_VALUE_BYTES: Final = 16 << 10
 
+_OWN_FILE_NAME: Final = sys._getframe().f_code.co_filename  # noqa: SLF001 - tracebacks hide this name
+(_CALL_CODE,) = compile_snippet("function(*args, **named)", _OWN_FILE_NAME)
+(_AWAIT_CODE,) = compile_snippet("await value", _OWN_FILE_NAME)
+
 _runners: Final[list[SnippetRunner]] = []
 
 
@@ -195,6 +199,8 @@ class SnippetRunner:
         if changed_modules.WATCHED and not self._is_turn_of_function(request["source"]):
             changed_modules.reload_changed()
         source, name = request["source"], request["name"]
+        if source == snippet_request.CALL_SOURCE:
+            return self._value_fields(self._call_function(*names.pop(snippet_request.CALL_VARIABLE)))
         linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
         try:
             codes = compile_snippet(source, name)
@@ -204,11 +210,32 @@ class SnippetRunner:
             codes = []
         value = self._evaluate(codes, names) if codes else self._evaluate_cell(source, name, names)
         value = names.pop(VALUE_VARIABLE, value)
+        if self.persistent and value is not None:
+            names["_"] = value
+        return self._value_fields(value)
+
+    def _call_function(
+        self, name: str, args: list[object], named: dict[str, object], has_typed_calls: bool
+    ) -> object:
+        """Call a function of the snippets, and await its result if that is awaitable."""
+        variables = self.module.__dict__
+        if name not in variables:
+            raise NameError(f"the sandbox has no function {name!r}: first run the code that defines it")
+        if not callable(function := variables[name]):
+            raise TypeError(f"the sandbox's {name!r} is a {type(function).__name__}, not a function")
+        is_typed = IN_TYPED_SNIPPET[0]
+        IN_TYPED_SNIPPET[0] = has_typed_calls  # its calls of host functions behave as in a snippet
+        try:
+            value = self._evaluate([_CALL_CODE], {"function": function, "args": args, "named": named})
+            return self._evaluate([_AWAIT_CODE], {"value": value}) if inspect.isawaitable(value) else value
+        finally:
+            IN_TYPED_SNIPPET[0] = is_typed
+
+    def _value_fields(self, value: object) -> dict[str, Any]:
+        """Return the fields of the reply for a snippet's value."""
         if value is None:
             self._short_value = "null"
             return {}
-        if self.persistent:
-            names["_"] = value
         try:
             size = len(encoded := plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:

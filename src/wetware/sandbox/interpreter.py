@@ -30,6 +30,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError
 from wetware.sandbox.core.lifecycle import Lifecycle, Saving, State
 from wetware.sandbox.core.losses import Loss, Losses, notice_of
+from wetware.sandbox.function_calls import call_function
 from wetware.sandbox.guest_protocol import GuestProtocol, request_of
 from wetware.sandbox.interpreter_spec import CREATION_ONLY_ARGUMENTS, InterpreterSpec, expiry_time
 from wetware.sandbox.running import streaming
@@ -227,6 +228,23 @@ class Interpreter:
             await self._owner.wake(has_turn=True)
             result = await self._owner.run(request, seconds, on_output)
         return typed_result(result, typed) if typed else result
+
+    async def call(
+        self,
+        name: str,
+        /,
+        *args: object,
+        kwargs: Mapping[str, object] | None = None,
+        timeout: float | str | None = None,  # noqa: ASYNC109 - as for `run`
+    ) -> Result:
+        """Call a function that a snippet has defined, like `AsyncSandbox.call`."""
+        return await call_function(
+            lambda source, values: self.run(source, values=values, timeout=timeout),
+            self._launcher.spec.get("typed"),
+            name,
+            args,
+            kwargs,
+        )
 
     async def pause(self, *, force: bool = False) -> None:
         """Save the session, and end its process. Its next use continues from there. See `save` for errors.
