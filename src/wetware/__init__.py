@@ -14,6 +14,7 @@ from typing import Any
 from wetware._moved import install
 
 __all__ = [
+    "Actor",
     "AsyncSandbox",
     "Backoff",
     "Blobs",
@@ -78,12 +79,14 @@ __all__ = [
     "exported",
     "idempotency_key",
     "leash",
+    "process_of",
     "run",
 ]
 
 __version__ = "0.4.0"
 
 _MODULE_BY_NAME = {
+    "Actor": "spawn.actors",
     "AsyncSandbox": "api.async_sandbox",
     "Backoff": "pool.supervisor",
     "BlockingClient": "api.blocking_client",
@@ -140,6 +143,7 @@ _MODULE_BY_NAME = {
     "exported": "spawn.host_objects",
     "idempotency_key": "spawn.host_objects",
     "leash": "leashes.leash",
+    "process_of": "spawn.actors",
     "run": "blocking",
 }
 

@@ -48,6 +48,7 @@ from wetware.services.channels import Channel
 from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 from wetware.serving.settings import Serve
+from wetware.spawn.actors import Actor, process_of
 from wetware.spawn.exports import Exports, Proxy, Stream
 from wetware.spawn.host_objects import call_number, exported, idempotency_key
 from wetware.spawn.spec import SpawnSpec
@@ -57,6 +58,7 @@ from wetware.work.jobs import Jobs
 from wetware.work.services import Service
 
 __all__ = [
+    "Actor",
     "AsyncSandbox",
     "Backoff",
     "Blobs",
@@ -121,6 +123,7 @@ __all__ = [
     "exported",
     "idempotency_key",
     "leash",
+    "process_of",
     "run",
 ]
 

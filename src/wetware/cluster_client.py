@@ -28,10 +28,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import sys
 import time
 from collections import defaultdict
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.eager_tasks import exempt_own_tasks
@@ -61,9 +62,10 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 
     from wetware.capnp.rpc.vat import Connection
+    from wetware.client.failover import ClientClusterView
     from wetware.client.node_search import NodeLogin
     from wetware.client.reconnecting import ReconnectingProcess
-    from wetware.client.remote import RemoteNode
+    from wetware.client.remote import RemoteActorSpec, RemoteNode, RemoteProcess
     from wetware.client.routing import Router
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
@@ -75,6 +77,7 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
     from wetware.services.blobs.client import Blobs
+    from wetware.spawn.actors import Actor
 
 __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 
@@ -285,6 +288,44 @@ class ClusterClient(RemoteWorkMethods):
         from wetware.pool.pool import Pool
 
         return Pool(ClientClusterView(self), where=where, per_node_concurrency=per_node_concurrency)
+
+    async def actor(
+        self,
+        kind: Callable[..., object],
+        /,
+        *arguments: object,
+        node: PeerId | str | None = None,
+        where: Sequence[Condition | str] | None = None,
+        **spec: Unpack[RemoteActorSpec],
+    ) -> Actor:
+        """Start a class as a process in the cluster, like `RemoteNode.actor`.
+
+        Args:
+            kind: the class, or a `functools.partial` of it.
+            *arguments: the constructor's arguments.
+            node: the name or peer id of its node. By default, that is the least loaded reachable one.
+            where: the conditions that its node must meet, such as "gpu=yes".
+            **spec: the options of `RemoteNode.actor`.
+        """
+        from wetware.client.actors import start_remote_actor
+        from wetware.client.remote import RemoteActorSpec
+        from wetware.pool.failover import FailoverSpawner
+
+        if node is not None and where is not None:
+            raise LocalError("an actor has both `node` and `where`: pass only one of them")
+        if node is not None:
+            return await (await self.at(node)).actor(kind, *arguments, **spec)
+
+        async def spawn(program: bytes, **options: object) -> RemoteProcess:
+            return await FailoverSpawner(self._actor_placement, program, where=where or (), **options)()
+
+        return await start_remote_actor(spawn, kind, arguments, spec, RemoteActorSpec)
+
+    @cached_property
+    def _actor_placement(self) -> ClientClusterView:
+        from wetware.client.failover import ClientClusterView
+
+        return ClientClusterView(self)
 
     @property
     def store(self) -> Store:
@@ -552,8 +593,9 @@ async def connect(
         search = NodeSearch(vat, found, ns, key, ring, runtime, trust)
         session, node, address, connection = await search.find(timeout)
         client = ClusterClient(session, node, address, search.key, connection, timeout=timeout, trust=trust)
-        if not reconnect:
-            yield client
-            return
-        async with client._enable_failover(search):  # noqa: SLF001 - same module
-            yield client
+        async with client._enable_failover(search) if reconnect else contextlib.nullcontext():  # noqa: SLF001 - same module
+            try:
+                yield client
+            finally:
+                if "wetware.spawn.output_copy" in sys.modules:  # most commands never load it
+                    await sys.modules["wetware.spawn.output_copy"].finish_copying()

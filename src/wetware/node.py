@@ -26,7 +26,7 @@ from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, build_spawn_plan
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
-from wetware.spawn.spec import IsolationMode, is_isolated, reuse_label_of
+from wetware.spawn.spec import HostActorSpec, IsolationMode, is_isolated, reuse_label_of, unwrap_actors
 from wetware.wasm.engine import Engine
 from wetware.wasm.gil import warn_if_gil_is_off
 from wetware.wasm.limits import Limits
@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.services.blobs.client import Blobs
     from wetware.services.capstore.store import Store
+    from wetware.spawn.actors import Actor
     from wetware.work.access import NodeAccess
     from wetware.work.secrets import Secrets
 
@@ -76,6 +77,10 @@ Source = str | os.PathLike[str] | bytes
 
 MAX_SPAWN_BURST: Final = 32
 """The number of consecutive spawns after which the event loop gets a turn to notice exited processes."""
+
+
+class NodeActorSpec(NodeSpawnSpec, HostActorSpec, total=False):
+    """The options of `Node.actor`."""
 
 
 @record(frozen=True, slots=True)
@@ -335,6 +340,7 @@ class Node(WorkMethods):
         _, _, runs, loader = self._running_components
         check_arguments(spec, NodeSpawnSpec)
         label_with_grants(spec)
+        unwrap_actors(spec)
         parent = spec.get("parent")
         if isinstance(parent, Process):
             runs.check_is_local(parent)
@@ -375,6 +381,27 @@ class Node(WorkMethods):
             address = await reserve_address(settings, loader)
             return sites.open(address, plan)
         return await runs.start_soon(plan)
+
+    async def actor(
+        self, kind: Callable[..., object], /, *arguments: object, **spec: Unpack[NodeActorSpec]
+    ) -> Actor:
+        """Start a class as a process, and return a proxy for its object (`docs/reference/actors.md`).
+
+        Args:
+            kind: the class, or a `functools.partial` of it with keyword arguments. Its source is sent, with
+                the imports, classes, functions and constants that it refers to.
+            *arguments: the constructor's arguments, which may be handles and callbacks.
+            **spec: the options of `spawn`, and those of `HostActorSpec`.
+
+        Raises:
+            LocalError: the class refers to something that cannot be sent; the message names it.
+            TypeError: the arguments do not match the constructor.
+            Exception: the constructor's own, or an error of `spawn`. No process is left.
+        """
+        from wetware.sandbox.packages import files_of_packages
+        from wetware.spawn.actors import start_actor
+
+        return await start_actor(self.spawn, kind, arguments, spec, NodeActorSpec, files_of_packages)
 
     # The rest of `Spawner`, which the core cannot inherit without importing the sandbox.
     max_output: int | None = None

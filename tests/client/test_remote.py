@@ -3,6 +3,7 @@
 import asyncio
 import gc
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from memory_cluster import EXIT_7, KILLED, LOST, SLEEP, WAIT_SECONDS, Cluster, key_of, until
@@ -183,7 +184,9 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
     with pytest.raises(LocalError, match="stdin"):
         await there.spawn(SLEEP, stdin="inherit")
     with pytest.raises(LocalError, match="output"):
-        await there.spawn(SLEEP, stdout="inherit")
+        await there.spawn(SLEEP, stdout=Path("output.txt"))
+    with pytest.raises(LocalError, match="output"):
+        await there.spawn(SLEEP, stdout="inherit", detached=True)
     for spec, story in (
         ({"args": "abc"}, "use a list of strings"),
         ({"env": ["A=1"]}, "mapping of names to strings"),

@@ -51,9 +51,10 @@ from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.node_support import check_node_provides, check_node_version
+from wetware.spawn.output_copy import copy_inherited_output
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import process_info_from_wire
-from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, SpawnSpec
+from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, HostActorSpec, SpawnSpec, unwrap_actors
 from wetware.spawn.wire import ProgramForFiles, new_spawn_request
 from wetware.spawn.wire_limits import decode_limits
 from wetware.wasm.limits import Limits
@@ -76,6 +77,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.client import Blobs
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.serving.settings import Serve
+    from wetware.spawn.actors import Actor
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.spec import IsolationMode
     from wetware.wasm.program import Program
@@ -85,7 +87,7 @@ if TYPE_CHECKING:
     )
     SpawnPurpose: TypeAlias = Literal["process", "run", "streamed run", "sandbox"]
 
-__all__ = ["RemoteNode", "RemoteProcess", "RemoteSpawnSpec"]
+__all__ = ["RemoteActorSpec", "RemoteNode", "RemoteProcess", "RemoteSpawnSpec"]
 
 log = logging.getLogger("wetware.client")
 
@@ -112,12 +114,16 @@ class RemoteSpawnSpec(SpawnSpec, HostSpec, total=False):
             middleware expect. The process's name is then used only for display.
     """
 
-    parent: RemoteProcess | None
-    link: RemoteProcess | None
+    parent: RemoteProcess | Actor | None
+    link: RemoteProcess | Actor | None
     detached: bool
     view: bool
     serve: str | Serve | None
     numbered: bool
+
+
+class RemoteActorSpec(RemoteSpawnSpec, HostActorSpec, total=False):
+    """The options of `RemoteNode.actor`."""
 
 
 class RemoteNode(RemoteWorkMethods):
@@ -264,6 +270,14 @@ class RemoteNode(RemoteWorkMethods):
         assert isinstance(process, RemoteProcess), "only a run returns an ended run"
         return process
 
+    async def actor(
+        self, kind: Callable[..., object], /, *arguments: object, **spec: Unpack[RemoteActorSpec]
+    ) -> Actor:
+        """Start a class as a process on the node, like `Node.actor`. By default, it inherits the output."""
+        from wetware.client.actors import start_remote_actor
+
+        return await start_remote_actor(self.spawn, kind, arguments, spec, RemoteActorSpec)
+
     async def spawn_run(
         self, program: ProgramGiven, **spec: Unpack[RemoteSpawnSpec]
     ) -> RemoteProcess | EndedRun:
@@ -289,6 +303,7 @@ class RemoteNode(RemoteWorkMethods):
     ) -> RemoteProcess | EndedRun:
         check_arguments(spec, RemoteSpawnSpec)
         label_with_grants(spec)
+        unwrap_actors(spec)
         for name in ("parent", "link"):
             if isinstance(spec.get(name), int):
                 raise LocalError(
@@ -361,6 +376,7 @@ class RemoteNode(RemoteWorkMethods):
                     process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
                 )
             spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
+            copy_inherited_output(spawned, spec)
             if sandbox:
                 spawned.sandbox_capability, spawned.has_fixed_code = begun.sandbox, begun.started.fixed_code
             if (usage := spec.get("usage")) is not None:

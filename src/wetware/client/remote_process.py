@@ -23,6 +23,7 @@ from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import process_info_from_wire, reason_of
+from wetware.spawn.spec import as_process
 from wetware.spawn.usage import RemoteUsage
 from wetware.wasm.loading.cid import Cid
 
@@ -112,6 +113,7 @@ class RemoteProcess(ProcessHandle):
             LimitError: the process has too many monitors.
         """
         if self._reported is not None and self._share is None:
+            await self._wait_for_last_output()
             self.reason = self._reported
             return self.reason
         if self._end is None:
@@ -142,6 +144,7 @@ class RemoteProcess(ProcessHandle):
             self.reason = reason_of((await self.capability.reason()).reason, self.node.peer)
         except (DisconnectedError, ClosedError):
             self.reason = NodeLost(self.node.name)
+        await self._wait_for_last_output()
         if self._share is not None:
             await self._share.end()
         return self.reason
@@ -163,6 +166,7 @@ class RemoteProcess(ProcessHandle):
 
 async def _as_capability(process: Any) -> Any:
     """Convert a local or reconnecting process to its capability. Return any other value unchanged."""
+    process = as_process(process)
     if isinstance(process, ReconnectingProcess):
         return (await process.resolve()).client
     # Not `isinstance`: importing `Process` would load the engine into every client.

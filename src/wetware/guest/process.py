@@ -116,6 +116,7 @@ class Process(ProcessHandle):
             if not self.peer:
                 raise
             self.reason = self.reason or Ended.of(ExitReason.new(node_lost=self.peer))
+        await self._wait_for_last_output()
         return self.reason
 
     async def wait(self) -> int:

@@ -23,7 +23,7 @@ import contextlib
 import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
@@ -46,13 +46,15 @@ from wetware.services.capstore.store import Store
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.exports import Proxy
-from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
+from wetware.spawn.output_copy import copy_inherited_output, finish_copying
+from wetware.spawn.spec import VOLUME_PREFIX, ActorSpec, SpawnSpec
 from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus
 from wetware.spawn.wire import new_spawn_request, offered_capability
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.guest.cluster import GuestCluster
+    from wetware.spawn.actors import Actor
 
 __all__ = ["ChildSpec", "Host", "NotGrantedError", "connect", "granted"]
 
@@ -74,6 +76,10 @@ class ChildSpec(SpawnSpec, total=False):
 
     cid: bytes | None
     link: bool
+
+
+class ChildActorSpec(ChildSpec, ActorSpec, total=False):
+    """The options of `Host.actor`."""
 
 
 class NotGrantedError(LocalError):
@@ -175,7 +181,7 @@ class Host:
                 this same program.
             node: The node to run on: its `name` metadata, host name or peer id. By default, this node.
             where: Conditions such as `gpu=yes`. The child runs on the least loaded reachable node that meets
-                them; `[]` allows every node. With `node` or `where`, the child's node retains its output.
+                them; `[]` allows every node. A child on another node inherits the output only on request.
             **spec: The child's arguments, grants and limits; see `ChildSpec`.
 
         Raises:
@@ -194,6 +200,24 @@ class Host:
         if where is not None:
             raise LocalError("a spawn has both `node` and `where`: pass only one of them")
         return await self._spawn_on(named(await self.cluster.nodes(), node).peer, program, spec)
+
+    async def actor(
+        self,
+        kind: Callable[..., object],
+        /,
+        *arguments: object,
+        node: str | None = None,
+        where: Sequence[str] | None = None,
+        **spec: Unpack[ChildActorSpec],
+    ) -> Actor:
+        """Start a class as a child process, and return a proxy for its object, like `Node.actor`.
+
+        `node` and `where` are as for `spawn`. By default, the actor inherits this program's output.
+        """
+        from wetware.spawn.actors import start_actor
+
+        spawn = partial(self.spawn, node=node, where=where, stdout="inherit", stderr="inherit")
+        return await start_actor(spawn, kind, arguments, spec, ChildActorSpec)
 
     async def _spawn_on(self, peer: str, program: ChildProgram, spec: ChildSpec) -> Process:
         check_arguments(spec, ChildSpec)
@@ -217,6 +241,7 @@ class Host:
         child.pid, child.peer = results.started.pid, peer
         if peer:
             child.node_name = self.cluster.names.get(peer, "")
+            copy_inherited_output(child, spec)
         return child
 
     def volume(self, name: str) -> Volume:
@@ -257,6 +282,8 @@ class Host:
             yield self
         finally:
             self._blocks -= 1
+            if not self._blocks:
+                await finish_copying()
             if self._offers and not self._blocks:
                 self._offers = False
                 with contextlib.suppress(WetwareError):  # the host has closed the connection

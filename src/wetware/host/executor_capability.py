@@ -442,10 +442,11 @@ class ExecutorFacade(Executor_Server):
             # Only another node reports a parent. Listings would show a false one instead of the real one.
             arguments["lineage"] = Lineage(arguments["lineage"].child, arguments["lineage"].restarts)
         detached, soon, sandbox = request.detached, request.soon, request.sandbox
+        log_pipes = request.log_pipes
         if request.retain_stdout:
-            arguments["stdout"] = with_retention(arguments["stdout"], detached=detached)
+            arguments["stdout"] = with_retention(arguments["stdout"], detached=detached, pipes=log_pipes)
         if request.retain_stderr:
-            arguments["stderr"] = with_retention(arguments["stderr"], detached=detached)
+            arguments["stderr"] = with_retention(arguments["stderr"], detached=detached, pipes=log_pipes)
         plan: SpawnPlan = {
             **cast("SpawnPlan", arguments),
             "program": program,

@@ -24,6 +24,7 @@ from wetware.process.stimuli import (
     Unlink,
     Wait,
 )
+from wetware.spawn.spec import as_process
 from wetware.spawn.usage import Usage
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
@@ -433,6 +434,7 @@ class Process:
             LocalError: `other` belongs to another `Node` object of this program.
             LimitError: there are too many links.
         """
+        other = as_process(other)
         if not isinstance(other, Process):
             return _require_handle(other).link(self.client)
         self.executor.check_is_local(other)
@@ -441,6 +443,7 @@ class Process:
 
     def unlink(self, other: Process | ProcessHandle) -> Awaitable[None]:
         """Undo `link`. Does nothing if the processes are not linked."""
+        other = as_process(other)
         if not isinstance(other, Process):
             return _require_handle(other).unlink(self.client)
         self.executor.check_is_local(other)

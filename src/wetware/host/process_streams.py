@@ -23,6 +23,7 @@ from wetware.wasm.streams.outputs import (
     BorrowedOutput,
     Capture,
     FileOutput,
+    LoggedPipe,
     Output,
     PipeOutput,
     RetainedOutput,
@@ -82,7 +83,7 @@ class ProcessStreams:
             return NULL_OUTPUT
         if isinstance(spec, Path):
             return FileOutput(spec)
-        if isinstance(spec, BorrowedOutput | RetainedOutput):
+        if isinstance(spec, BorrowedOutput | RetainedOutput | LoggedPipe):
             return spec
         raise LocalError(
             f"invalid output {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"
@@ -116,10 +117,12 @@ class ProcessStreams:
             await shared.close(grace)
 
 
-def with_retention(spec: object, *, detached: bool) -> object:
+def with_retention(spec: object, *, detached: bool, pipes: bool = False) -> object:
     """Return the output to use instead of `spec`, so that the node retains the end of the stream."""
     if spec == "null":
         return RetainedOutput(CAPTURE_BUFFER_BYTES if detached else RETAINED_OUTPUT_BYTES)
+    if spec == "pipe" and pipes:
+        return LoggedPipe()
     if isinstance(spec, BorrowedOutput) and not spec.discards:
         spec.log = RetainedOutput(RETAINED_OUTPUT_BYTES)
     return spec

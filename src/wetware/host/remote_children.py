@@ -59,7 +59,7 @@ TREE_POLL_INTERVAL_SECONDS: Final = 1.0
 USAGE_POLL_INTERVAL_SECONDS: Final = 5.0
 _FORWARDED_FIELDS: Final = (
     *("name", "stdin", "stdin_content", "stdout", "stderr"),
-    *("retain_stdout", "retain_stderr", "monitor", "channel", "numbered", "source"),
+    *("retain_stdout", "retain_stderr", "log_pipes", "monitor", "channel", "numbered", "source"),
 )
 _LOCAL_FIELDS: Final = ("detached", "parent", "state", "dirs")
 

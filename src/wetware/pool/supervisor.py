@@ -13,8 +13,8 @@ Invariants:
 
 1. When its block ends, for whatever reason, every child is stopped, the last one first
    (test_leaving_the_supervisor_block_stops_the_children_in_reverse_order).
-2. A child is anything that can be waited for and killed: a `Process`, a `RemoteProcess`, or another
-   `Supervisor`, which runs as long as it is a child (test_supervisors_can_be_nested).
+2. A child is anything that can be waited for and killed: a `Process`, a `RemoteProcess`, an actor, or
+   another `Supervisor`, which runs as long as it is a child (test_supervisors_can_be_nested).
 3. A normal exit is exit code 0 or, for a supervisor, finishing all its work. A failed start and a lost node
    count as abnormal exits (test_child_on_a_lost_node_restarts_elsewhere).
 4. All decisions are made in `core/supervision.py`.
@@ -44,6 +44,7 @@ from wetware.pool.tree_reports import reporting
 from wetware.process.reasons import Exited
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.lineage import starting_child
+from wetware.spawn.spec import as_process
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -64,7 +65,7 @@ class GaveUpError(BrokenError):
 
 
 class RunningChild(Protocol):
-    """A running child: a process, or another supervisor."""
+    """A running child: a process, an actor, or another supervisor."""
 
     async def monitor(self) -> object:
         """Wait until the child has ended, and return its `ExitReason`, or its `Ended` in a guest."""
@@ -103,7 +104,7 @@ class Supervisor:
         on_event: called with a description of each event.
 
     Attributes:
-        running: the children that run now, by name.
+        running: the children that run now, by name, as their start functions have returned them.
         restarts: for each child that has run, how often it has been started again.
     """
 
@@ -137,7 +138,7 @@ class Supervisor:
         self._changed = asyncio.Event()
         self._complete = False
         self._unexpected_error: Exception | None = None
-        self.running: dict[str, RunningChild] = {}
+        self.running: dict[str, Any] = {}  # an actor has the methods of its class
         self.restarts: dict[str, int] = {}
 
     async def wait(self) -> None:
@@ -296,7 +297,8 @@ class _ChildRun:
         restarts = self._supervisor.restarts.get(name, -1) + 1
         try:
             with starting_child(name, restarts):
-                process = await self._child.start()
+                started = await self._child.start()
+            process = as_process(started)
             if not (hasattr(process, "monitor") and hasattr(process, "kill")):
                 raise TypeError(
                     f"the start function of {name} returned {process!r} instead of a process or a supervisor"
@@ -311,7 +313,7 @@ class _ChildRun:
             self._supervisor.ended(name, why, normal=False, mistake=mistake)
             return
         self._supervisor.restarts[name] = restarts
-        self._supervisor.started(name, process)
+        self._supervisor.started(name, started)
         normal, why = False, "cannot be reached any more"
         try:
             async with asyncio.TaskGroup() as tasks:

@@ -23,11 +23,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.declared_fields import conversion_of, hints_of, mentions
 from wetware.errors import LocalError
+from wetware.spawn.module_source import global_names
 from wetware.spawn.typed import is_sent_converted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
-    from types import CodeType
 
 __all__ = ["ITEM_VARIABLE", "CheckedSource", "last_function_name", "source_of", "source_with_call"]
 
@@ -96,8 +96,8 @@ def source_of(function: Callable[..., Any], given: Collection[str] = (), *, type
         raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
     compiled = compile(tree, "<function>", "exec", flags, dont_inherit=True)
-    missing = _global_names(compiled) - {name, "__annotations__", *given, *dir(builtins)}
-    if missing := missing & (function.__globals__.keys() | _global_names(compiled, nested=False)):
+    missing = global_names(compiled) - {name, "__annotations__", *given, *dir(builtins)}
+    if missing := missing & (function.__globals__.keys() | global_names(compiled, nested=False)):
         raise LocalError(
             f"{name} uses {', '.join(map(repr, sorted(missing)))} from its module, but the module is not "
             "sent to the sandbox: import or define it in the function, or pass it in `values` or "
@@ -156,16 +156,3 @@ def last_function_name(source: str) -> str:
     if not defined:
         raise LocalError("the source defines no function: write one with `def` or `async def`")
     return defined[-1]
-
-
-def _global_names(code: CodeType, *, nested: bool = True) -> set[str]:
-    """Return the global names that `code` reads."""
-    import dis
-
-    found = {
-        str(step.argval) for step in dis.get_instructions(code) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME")
-    }
-    for inner in code.co_consts if nested else ():
-        if inspect.iscode(inner):
-            found |= _global_names(inner)
-    return found

@@ -57,6 +57,7 @@ __all__ = [
     "build_program",
     "cached_program_path",
     "compile_modules",
+    "files_of_packages",
     "get_or_build_program",
     "program_with_packages",
     "script_with_packages",
@@ -134,6 +135,12 @@ async def program_with_packages(
             _program_paths.clear()
         _program_paths[key] = path
     return path
+
+
+async def files_of_packages(packages: Iterable[str | Path]) -> dict[str, bytes]:
+    """Return the files of `program_with_packages`, for a program with its own main file."""
+    path = await program_with_packages(packages)
+    return await asyncio.to_thread(lambda: dict(unbundle(path.read_bytes())))
 
 
 @lru_cache(_MAX_CACHED_PATHS)

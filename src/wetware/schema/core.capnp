@@ -206,6 +206,9 @@ struct SpawnRequest {
   # The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
   # implies this. Older nodes refuse every such component.
 
+  logPipes @31 :Bool;
+  # Retain the last bytes of a `pipe` for `Process.log`, even after they were read. Older nodes ignore this.
+
   struct Directory {
     path @0 :Text;
     # The mount point inside the guest.

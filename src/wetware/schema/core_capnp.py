@@ -792,6 +792,7 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     needs_main: _rt.Bool = _rt.at(73, doc="""The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
     implies this. Older nodes refuse every such component.
     """)
+    log_pipes: _rt.Bool = _rt.at(74, doc="""Retain the last bytes of a `pipe` for `Process.log`, even after they were read. Older nodes ignore this.""")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -1257,6 +1258,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
         "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields", "reuse_label": "str",
         "may_share": "bool", "modules_of": "State | State_Server | None", "needs_main": "bool",
+        "log_pipes": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

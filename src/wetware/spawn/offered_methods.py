@@ -23,7 +23,7 @@ from wetware.base.declared_fields import conversion_of
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-__all__ = ["offered_methods", "package_of"]
+__all__ = ["distribution_of", "offered_methods", "package_of"]
 
 _RECORD_BASES: Final = {
     "django": {"Model"},
@@ -125,7 +125,7 @@ def _is_framework(base: type) -> bool:
     if package_of(base.__module__) in _RECORD_BASES or base.__module__.startswith(_PROTOBUF_MODULES):
         return True
     is_extension = base.__name__ == "BaseModel" and conversion_of(base) == "model"
-    return is_extension and _distribution_of(base.__module__) is not None
+    return is_extension and distribution_of(base.__module__) is not None
 
 
 def _framework_names(kind: type) -> set[str]:
@@ -152,12 +152,12 @@ def _is_library(module: str, kind: type) -> bool:
         return True
     if package == package_of(kind.__module__):
         return False
-    found = _distribution_of(module)
-    return found is not None and found != _distribution_of(kind.__module__)
+    found = distribution_of(module)
+    return found is not None and found != distribution_of(kind.__module__)
 
 
 @lru_cache(256)
-def _distribution_of(module: str) -> str | None:
+def distribution_of(module: str) -> str | None:
     """Identify the distribution that has installed a module. `importlib.metadata` can take seconds."""
     file = Path(getattr(sys.modules.get(module), "__file__", None) or "")
     with suppress(IndexError, OSError):

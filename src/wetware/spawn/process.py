@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -27,6 +28,7 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.exports import Exports, Proxy
 from wetware.spawn.handles import BUILDERS
+from wetware.spawn.spec import as_process
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -161,6 +163,7 @@ class ProcessHandle:
     """
 
     _handle_kind = "process"
+    output_copies: tuple[asyncio.Task[None], ...] = ()  # see `output_copy.py`
 
     def __init__(self, process: ProcessClient, ask: RequestRunner = _without_timeout) -> None:
         self._ask = ask
@@ -174,7 +177,13 @@ class ProcessHandle:
 
         Returns its exit code, or the number of its exit reason (`process.capnp`, `wait`).
         """
-        return (await self.client.wait()).exit_code
+        code = (await self.client.wait()).exit_code
+        await self._wait_for_last_output()
+        return code
+
+    async def _wait_for_last_output(self) -> None:
+        if running := [task for task in self.output_copies if not task.done()]:
+            await asyncio.wait(running)
 
     async def monitor(self) -> object:
         """Wait until the process has ended and its resources are released; returns the exit reason."""
@@ -279,6 +288,7 @@ BUILDERS["process"] = lambda arrival: ReceivedProcess(ProcessClient(arrival.hook
 
 def client_of(process: ProcessHandle | ProcessClient | Process_Server) -> ProcessClient | Process_Server:
     """Return the capability that identifies a process in a call."""
+    process = as_process(process)
     if isinstance(process, ProcessHandle):
         return process.client
     try:

@@ -8,15 +8,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
+from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, TypeVar, cast
 
 from wetware.spawn.arguments import check_values
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
+    from wetware.base.typed_values.envelope import Typed
     from wetware.schema.capstore_capnp import CapStore
     from wetware.schema.core_capnp import Volume
     from wetware.wasm.limits import Limits
@@ -27,14 +28,19 @@ if TYPE_CHECKING:
 __all__ = [
     "SERVE_GRANT",
     "VOLUME_PREFIX",
+    "ActorSpec",
     "CommonSpec",
+    "HostActorSpec",
     "IsolationMode",
     "SpawnSpec",
+    "as_process",
     "capability_of",
     "is_isolated",
     "reuse_label_of",
+    "unwrap_actors",
 ]
 
+_T = TypeVar("_T")
 IsolationMode = Literal["auto", "shared", "account", "process"]
 VOLUME_PREFIX: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
@@ -92,6 +98,28 @@ class SpawnSpec(CommonSpec, total=False):
     stderr: Literal["inherit", "capture", "pipe", "null"] | Path
 
 
+class ActorSpec(TypedDict, total=False):
+    """The options that `actor` has beside those of `spawn`.
+
+    Attributes:
+        typed: Whether values keep their types; True by default. A list also names the classes of results.
+        errors: The exception classes that keep their class and fields, in both directions.
+    """
+
+    typed: Typed
+    errors: Collection[type[Exception]]
+
+
+class HostActorSpec(ActorSpec, total=False):
+    """The options of `ActorSpec`, and the one that a guest lacks.
+
+    Attributes:
+        packages: What the class may import besides the standard library, as for a run.
+    """
+
+    packages: Sequence[str | Path]
+
+
 def is_isolated(isolation: str) -> bool:
     """Return whether `isolation` requests a separate operating-system process.
 
@@ -104,6 +132,17 @@ def is_isolated(isolation: str) -> bool:
 def reuse_label_of(spec: Mapping[str, object]) -> str:
     """Return the label under which a spawn asks for a reused worker, or "" if it does not."""
     return str(spec.get("isolation_label") or "") if spec.get("isolation") == "account" else ""
+
+
+def as_process(given: _T) -> _T:
+    """Return an actor's process, and any other value unchanged."""
+    return getattr(given, "_actor_process", given)
+
+
+def unwrap_actors(spec: Mapping[str, object]) -> None:
+    """Replace an actor that a spawn's options name as `parent` or `link` by its process."""
+    for name in spec.keys() & {"parent", "link"}:
+        cast("dict[str, object]", spec)[name] = as_process(spec[name])
 
 
 def capability_of(value: Any) -> Any:

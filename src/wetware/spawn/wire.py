@@ -120,7 +120,8 @@ def new_spawn_request(
         spawner: The requester, which can grant only capabilities that it holds.
         output: The default for `stdout` and `stderr`. The node is asked to retain the end of each stream,
             unless `spec` sets it to "null".
-        inherits: Whether the process can inherit the spawner's output, which requires the same node.
+        inherits: Whether the node can pass on the spawner's output. If not, an inherited stream becomes a
+            pipe, and the caller must copy it (`output_copy.py`).
 
     Raises:
         LocalError: An argument is invalid, or the spawner lacks a capability that it tries to grant.
@@ -134,6 +135,12 @@ def new_spawn_request(
         isolated=is_isolated(given.get("isolation", "shared")),
     )
     # Empty fields stay null, which reads the same and takes no time to write or read.
+    if not inherits and "inherit" in (given.get("stdout"), given.get("stderr")):
+        if given.get("detached"):
+            raise LocalError(
+                "a detached process cannot inherit this program's output: read it with `ww logs`"
+            )
+        request.log_pipes = True
     if given.get("name"):
         request.name = given["name"]
     if given.get("isolation") == "auto":
@@ -182,10 +189,11 @@ def new_spawn_request(
 
 
 def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
-    if not isinstance(kind, str) or kind not in _OUTPUT_MODES_TO_WIRE or (kind == "inherit" and not inherits):
-        kinds = [name for name in _OUTPUT_MODES_TO_WIRE if inherits or name != "inherit"]
-        raise LocalError(f"unsupported output {kind!r}; choose {' or '.join(map(repr, kinds))}")
-    return _OUTPUT_MODES_TO_WIRE[kind]
+    if not isinstance(kind, str) or kind not in _OUTPUT_MODES_TO_WIRE:
+        raise LocalError(
+            f"unsupported output {kind!r}; choose {' or '.join(map(repr, _OUTPUT_MODES_TO_WIRE))}"
+        )
+    return _OUTPUT_MODES_TO_WIRE["pipe" if kind == "inherit" and not inherits else kind]
 
 
 def _limits_to_wire(limits: Limits | Mapping[str, object]) -> Limits_Fields:

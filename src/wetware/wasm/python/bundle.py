@@ -28,6 +28,7 @@ from wetware.base.host_paths import (
 )
 from wetware.base.private_paths import find_private
 from wetware.base.text import strip_bom
+from wetware.base.zip_archive import zip_archive
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
@@ -67,8 +68,6 @@ _EXCLUDED_SUFFIXES: Final = (
     ".whl",
 )  # build products, and packages, which must be included unpacked
 _COMMON_MAIN_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
-_ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
-_ZIP_SYSTEM_UNIX: Final = 3  # the creator system recorded in every archive, on any host
 
 
 class BundleError(LocalError):
@@ -158,16 +157,8 @@ def create_archive(files: Mapping[str, bytes]) -> bytes:
     Raises:
         LimitError: There are more than `MAX_FILES` files or `MAX_BUNDLE_BYTES` bytes.
     """
-    import zipfile
-
     _check_size_limits(len(files), sum(map(len, files.values())))
-    out = io.BytesIO()
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_STORED) as archive:
-        for name in sorted(files):
-            entry = zipfile.ZipInfo(name, _ZIP_EPOCH)
-            entry.create_system = _ZIP_SYSTEM_UNIX
-            archive.writestr(entry, files[name])
-    return out.getvalue()
+    return zip_archive(files)
 
 
 def _files_in_folder(root: Path) -> dict[str, Path]:

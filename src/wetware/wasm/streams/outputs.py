@@ -39,6 +39,7 @@ __all__ = [
     "BorrowedOutput",
     "Capture",
     "FileOutput",
+    "LoggedPipe",
     "Output",
     "PipeOutput",
     "RetainedOutput",
@@ -314,6 +315,39 @@ class PipeOutput(Capture):
         for waker in waiting:
             waker.wake()
         return content
+
+
+class LoggedPipe(PipeOutput):
+    """A pipe whose log has the end of the stream, whether or not that has been read."""
+
+    __slots__ = ("_log",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._log = RetainedOutput(RETAINED_OUTPUT_BYTES)
+
+    def write(self, waker: Waker, content: bytes) -> int | None:
+        if taken := super().write(waker, content):
+            self._log.write_all(content[:taken])
+        return taken
+
+    def write_all(self, content: bytes) -> None:
+        super().write_all(content)
+        self._log.write_all(content)
+
+    def close(self) -> None:
+        super().close()
+        self._log.close()
+
+    @property
+    def size(self) -> int:
+        return super().size + self._log.size
+
+    def tail(self, limit: int) -> tuple[int, bytes]:
+        return self._log.tail(limit)
+
+    async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
+        return await self._log.peek(since, limit, wait=wait)
 
 
 class BorrowedOutput:

@@ -1,0 +1,228 @@
+"""Starts a class as a process, for nodes, clients and guests. `guest/actor_program.py` is the other end.
+
+Invariants:
+
+1. Whatever cannot be sent is refused before the spawn. After any later failure, the process has ended.
+2. The program has only source. Arguments travel in a call, so equal classes give equal programs.
+3. An `Actor` has no public attribute of its own, which could hide a method of its class.
+
+Tests: `tests/spawn/test_actors.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import sys
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol, Self, cast
+
+from wetware.base.keyword_arguments import check_names
+from wetware.base.zip_archive import zip_archive
+from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.spawn.call_errors import builtin_error, checked_errors
+from wetware.spawn.class_source import files_for_classes
+from wetware.spawn.exports import ROUTE, Proxy
+from wetware.spawn.last_lines import last_stderr_lines
+from wetware.spawn.process import ProcessHandle
+from wetware.spawn.proxy_method import method_of
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+    from pathlib import Path
+
+    from wetware.spawn.spec import ActorSpec
+
+__all__ = ["IN_ACTOR", "Actor", "process_of", "start_actor"]
+
+IN_ACTOR: Final = [False]
+"""Whether this program is an actor. It then has all that its classes refer to, so its children run it too."""
+_MAIN_FILE_NAME: Final = "__main__.py"
+_MAIN_SOURCE: Final = b'__import__("wetware.guest.actor_program").guest.actor_program.main()\n'
+_REASON_TIMEOUT_SECONDS: Final = 2.0
+"""How long an unresponsive node can delay the error of a broken call."""
+
+
+class _Process(Protocol):
+    def capability(self) -> Awaitable[Proxy]: ...
+
+    def monitor(self) -> Awaitable[object]: ...
+
+    def __aexit__(self, *error: object) -> Awaitable[None]: ...
+
+
+class Actor(Proxy):
+    """The proxy for an object that has its own process. `async with` kills that process on exit.
+
+    `process_of` returns the process. Dropping this proxy does not end it.
+    """
+
+    __slots__ = ("_actor_process",)
+
+    _actor_process: _Process
+
+    def __getattr__(self, name: str) -> Any:  # only its class knows what a method returns
+        if name.startswith("_"):
+            raise AttributeError(f"an actor has no attribute {name!r}")
+        return method_of(_call_actor, self, name)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._actor_process.__aexit__(*error)
+
+    def __repr__(self) -> str:
+        return f"<actor in {self._actor_process!r}>"
+
+
+def process_of(actor: Actor) -> Any:
+    """Return an actor's process, of the class that its creator's `spawn` returns.
+
+    Raises:
+        LocalError: It is not a result of `actor`. A proxy that has arrived in a call cannot reach a process.
+    """
+    given: object = actor
+    if not isinstance(given, Actor):
+        raise LocalError(f"a {type(given).__name__} has no process: pass the result of `actor`")
+    return actor._actor_process  # noqa: SLF001 - of this file
+
+
+async def _call_actor(actor: Actor, method: str, /, *args: object, **named: object) -> object:
+    try:
+        return await ROUTE[0](actor, method, *args, **named)
+    except DisconnectedError as error:
+        if actor._other_loop() is None and (reason := await _exit_reason(process_of(actor))):  # noqa: SLF001 - a proxy's
+            error.args = (f"the actor has ended ({reason}): {error}",)
+        raise
+
+
+async def _exit_reason(process: _Process) -> str:
+    with contextlib.suppress(WetwareError, TimeoutError):
+        async with asyncio.timeout(_REASON_TIMEOUT_SECONDS):
+            return str(await process.monitor())
+    return ""
+
+
+async def start_actor(
+    spawn: Callable[..., Awaitable[_Process]],
+    factory: object,
+    args: Sequence[object],
+    options: Mapping[str, object],
+    declared: type,
+    package_files: Callable[[Sequence[str | Path]], Awaitable[dict[str, bytes]]] | None = None,
+) -> Actor:
+    """Start an actor. See `Node.actor` for the errors.
+
+    Args:
+        spawn: Takes a program, or None for a guest's own, and the options of a spawn.
+        factory: The class, or a `partial` of it.
+        args: The constructor's arguments.
+        options: Those of `ActorSpec` and of `spawn`.
+        declared: The `TypedDict` that lists them.
+        package_files: Returns the files of the option `packages`.
+    """
+    named: dict[str, object] = {}
+    if isinstance(factory, partial):
+        args = [*factory.args, *args]
+        named = factory.keywords
+        factory = factory.func
+    kind = _checked_class(factory)
+    _check_arguments(kind, args, named, options, declared)
+    spec = dict(options)
+    errors = checked_errors(cast("Collection[type[Exception]]", spec.pop("errors", ())))
+    conventions = {"typed": True if (typed := spec.pop("typed", None)) is None else typed, "errors": errors}
+    make_actor = partial(Actor, **cast("ActorSpec", conventions))
+    make_actor(None)  # checks the options
+    packages = cast("Sequence[str | Path]", spec.pop("packages", ()))
+    classes = [kind, *map(_checked_class, errors)]
+    program = None
+    if not IN_ACTOR[0]:
+        files = files_for_classes(classes, has_packages=bool(packages))
+        files[_MAIN_FILE_NAME] = files.get(_MAIN_FILE_NAME, b"") + _MAIN_SOURCE
+        if packages and package_files is not None:
+            files = await package_files(packages) | files
+        program = zip_archive(files)
+    spec["name"] = spec.get("name") or kind.__name__
+    process = await spawn(program, **spec)
+    try:
+        await _construct(process, make_actor, classes, args, named)
+        actor = make_actor(await _offer_of(process))
+    except BaseException:
+        await process.__aexit__(None, None, None)
+        raise
+    actor._actor_process = process  # noqa: SLF001 - of this file
+    return actor
+
+
+def _checked_class(kind: object) -> type:
+    if not isinstance(kind, type):
+        raise LocalError(f"{kind!r:.80} is not a class: pass the class itself, followed by its arguments")
+    found: object = getattr(sys.modules.get(kind.__module__), kind.__qualname__, None)
+    if found is not kind:
+        raise LocalError(
+            f"cannot send the class {kind.__qualname__}, because {kind.__module__} does not have it under "
+            "that name: define it at the top level of its module"
+        )
+    return kind
+
+
+def _check_arguments(
+    kind: type,
+    args: Sequence[object],
+    named: Mapping[str, object],
+    options: Mapping[str, object],
+    declared: type,
+) -> None:
+    remedy = f"pass the constructor's keyword arguments with `functools.partial({kind.__name__}, ...)`"
+    try:
+        check_names(options, declared, "actor")
+    except TypeError as error:
+        raise TypeError(f"{error}; {remedy}") from None
+    try:
+        signature = inspect.signature(kind)
+    except (ValueError, NameError):  # a built-in class, or a type hint that cannot be resolved
+        return
+    try:
+        given = signature.bind_partial(*args, **named).arguments
+        variadic = {each.name for each in signature.parameters.values() if str(each).startswith("*")}
+        if shared := options.keys() & signature.parameters.keys() - given.keys() - variadic:
+            raise TypeError(f"{min(shared)!r} is an option of the process; {remedy}")
+        signature.bind(*args, **named)
+    except TypeError as error:
+        raise TypeError(f"cannot create a {kind.__name__}: {error}") from None
+
+
+async def _offer_of(process: _Process) -> object:
+    if isinstance(process, ProcessHandle):  # without the timeout of `capability`: imports can take long
+        return (await process.client.bootstrap()).capability
+    return await process.capability()
+
+
+async def _construct(
+    process: _Process,
+    make_proxy: Callable[[object], Proxy],
+    classes: Sequence[type],
+    args: Sequence[object],
+    named: Mapping[str, object],
+) -> None:
+    """Have the process create its object, and offer that instead of its loader."""
+    name = classes[0].__name__
+    try:
+        load = make_proxy(await _offer_of(process))
+        failure = await load([[each.__module__, each.__name__] for each in classes])
+        if isinstance(failure, Proxy):
+            failure = await failure(*args, **named)
+    except BrokenError as error:
+        reason = await _exit_reason(process) or error
+        lines = await last_stderr_lines(process)
+        details = f"; last lines on stderr:\n{lines}" if lines else ""
+        raise BrokenError(f"the actor {name} has ended while it started ({reason}){details}") from None
+    match failure:
+        case None:
+            return
+        case [str(raised), str(summary), str(traceback)]:
+            raise builtin_error(raised, f"cannot create a {name}: {summary}") from RemoteError(traceback)
+    raise RemoteError(f"the process of the actor {name} has sent a malformed reply")

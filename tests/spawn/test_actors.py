@@ -1,0 +1,333 @@
+"""Classes as processes: started by a node, a client and a guest."""
+
+import asyncio
+import contextlib
+import dataclasses
+import gc
+import sys
+import threading
+import weakref
+from decimal import Decimal
+from functools import partial
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from tenant_cluster import TENANT, tenant_cluster
+from tiny_wheels import make_wheel
+from waiting import until
+
+import wetware
+from wetware import (
+    Actor,
+    Backoff,
+    BrokenError,
+    Child,
+    LocalError,
+    Node,
+    Supervisor,
+    exported,
+    leash,
+    process_of,
+)
+from wetware.guest import connect
+from wetware.process.reasons import Exited
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+FEE = Decimal("0.10")
+LOCK = threading.Lock()
+
+
+@dataclasses.dataclass
+class Order:
+    price: Decimal
+
+    def total(self):
+        return self.price + FEE
+
+
+class FullError(Exception):
+    def __init__(self, seats):
+        super().__init__(f"all {seats} seats are taken")
+        self.seats = seats
+
+
+class Seat:
+    def __init__(self, lines):
+        self._lines = lines
+
+    def history(self):
+        yield from self._lines
+
+    def leave(self):
+        sys.exit(4)
+
+
+class Room:
+    def __init__(self, title="lobby", *, seats=2):
+        if seats < 1:
+            raise FullError(seats)
+        self._lines = [f"{title} {10 // (seats - 1)}"]
+
+    async def join(self, user, on_message):
+        await on_message(f"{user} has joined")
+        return exported(Seat(self._lines))
+
+    def kill(self):
+        return "only a method"
+
+    def double(self, order: Order):
+        return Order(2 * order.total())
+
+    def refuse(self):
+        raise FullError(2)
+
+    def bug(self):
+        return {}.missing
+
+    async def exit(self, code):
+        await asyncio.sleep(0)
+        sys.exit(code)
+
+    def shout(self, count):
+        for number in range(count):
+            print(number, "x" * 100)
+        print("last", end="", flush=True)
+
+
+class Bot:
+    def __init__(self, order: Order | None = None, report=None):
+        self._order = order
+        self._report = report
+
+    async def report(self):
+        await self._report(self._order.total())
+
+    async def listen(self, seat):
+        return [line async for line in await seat.history()]
+
+
+class Parent:
+    async def shout_through_child(self, node, count):
+        async with connect() as host:
+            room = await host.actor(Room, node=node)
+            await room.shout(count)
+            with contextlib.suppress(BrokenError):
+                await room.exit(0)
+
+
+class Locked:
+    def get(self):
+        return LOCK
+
+
+class Named:
+    def __init__(self, name="nobody"):
+        pass
+
+
+class Tiny:
+    def get(self):
+        import tiny
+
+        return tiny.N
+
+
+def shouted(count):
+    return "".join(f"{number} {'x' * 100}\n" for number in range(count)) + "last"
+
+
+@pytest.fixture
+async def node(shared_node):
+    async with shared_node(Node) as node:
+        yield node
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as running:
+        yield running
+
+
+async def test_callback_goes_in_and_a_leashed_object_goes_to_another_actor(node):
+    heard = []
+    async with await node.actor(Room, "lobby") as room, await node.actor(Bot) as bot:
+        seat = await room.join("ada", heard.append)
+        assert [line async for line in await seat.history()] == ["lobby 10"]
+        assert await bot.listen(leash(seat, only=["history"])) == ["lobby 10"]
+        assert heard == ["ada has joined"]
+        assert await room.kill() == "only a method"
+        assert await process_of(room).capability() == room
+        assert process_of(room).name == "Room"
+    assert node.ps() == []
+
+
+def test_actor_has_no_attribute_that_could_hide_a_method():
+    assert [name for name in dir(Actor) if name[0].islower()] == []
+
+
+async def test_values_and_listed_errors_keep_their_classes(node):
+    async with await node.actor(Room, typed=[Order], errors=[FullError]) as room:
+        assert await room.double(Order(Decimal(1))) == Order(Decimal("2.20"))
+        with pytest.raises(FullError) as caught:
+            await room.refuse()
+        assert caught.value.seats == 2
+    async with await node.actor(Room, typed=False) as room:
+        assert await room.double({"price": "1"}) == {"price": "2.20"}
+
+
+async def test_constructor_takes_records_callbacks_and_keywords(node):
+    heard = []
+    async with await node.actor(partial(Bot, report=heard.append), Order(Decimal(1))) as bot:
+        await bot.report()
+        async with await node.actor(Bot) as other:
+            assert process_of(other).cid == process_of(bot).cid
+    assert heard == [Decimal("1.10")]
+
+
+async def test_failed_constructor_raises_with_its_traceback_and_leaves_no_process(node):
+    with pytest.raises(ZeroDivisionError, match="cannot create a Room: ZeroDivisionError") as caught:
+        await node.actor(partial(Room, seats=1))
+    line = Room.__init__.__code__.co_firstlineno + 3
+    assert f'test_actors.py", line {line}, in __init__\n    self._lines' in str(caught.value.__cause__)
+    assert "wetware/" not in str(caught.value.__cause__)
+    with pytest.raises(FullError, match="all 0 seats"):
+        await node.actor(partial(Room, seats=0), errors=[FullError])
+    with pytest.raises(LocalError, match="cannot be sent"):
+        await node.actor(Room, LOCK)
+    assert node.ps() == []
+
+
+async def test_mistakes_are_refused_before_a_spawn(node, monkeypatch):
+    class Inner:
+        pass
+
+    monkeypatch.setattr(Node, "spawn", None)
+    for kind, args, options, error, message in [
+        (Locked, (), {}, LocalError, "cannot send 'LOCK', which Locked uses"),
+        (Inner, (), {}, LocalError, "at the top level"),
+        (Room(), (), {}, LocalError, "is not a class"),
+        (Room, (1, 2), {}, TypeError, "too many positional"),
+        (Room, (), {"seats": 3}, TypeError, r"functools.partial\(Room"),
+        (Named, (), {"name": "ada"}, TypeError, "'name' is an option of the process"),
+        (Room, (), {"typed": "yes"}, LocalError, "invalid typed"),
+        (Room, (), {"errors": [ValueError]}, LocalError, "your own exception"),
+    ]:
+        with pytest.raises(error, match=message):
+            await node.actor(kind, *args, **options)
+    with pytest.raises(LocalError, match="has no process"):
+        process_of(Room())
+
+
+async def test_exit_in_a_method_ends_the_process_and_its_supervisor_restarts_it(node):
+    children = [Child("room", partial(node.actor, Room))]
+    async with Supervisor(children, backoff=Backoff(0.01, 0.01)) as supervisor:
+        await supervisor.ready()
+        first = supervisor.running["room"]
+        for _ in range(2):
+            with pytest.raises(BrokenError, match=r"the actor has ended \(exited with code 3\)"):
+                await first.exit(3)
+        await until(lambda: supervisor.restarts["room"] == 1)
+        second = supervisor.running["room"]
+        with pytest.raises(BrokenError):
+            await (await second.join("ada", print)).leave()
+        assert await process_of(second).monitor() == Exited(4)
+
+
+async def test_actors_can_be_linked_and_be_parents(node):
+    first = await node.actor(Room)
+    others = [
+        await node.actor(Room, link=first),
+        await node.actor(Room, parent=first),
+        await node.actor(Room),
+    ]
+    await process_of(others[2]).link(first)
+    process_of(first).kill()
+    await asyncio.gather(*(process_of(each).monitor() for each in others))
+
+
+async def test_packages_are_importable(node, tmp_path):
+    make_wheel(tmp_path, "tiny", files={"tiny.py": "N = 7"})
+    async with await node.actor(Tiny, packages=["tiny", tmp_path]) as actor:
+        assert await actor.get() == 7
+
+
+CLASSES = """
+from wetware.guest import connect
+class OwnError(Exception):
+    pass
+def step():
+    return STEP
+STEP = 2
+class Counter:
+    def __init__(self, total):
+        self.total = total
+    def add(self):
+        return self.total + step()
+    def fail(self):
+        raise OwnError("mine")
+"""
+USE = """
+async def main():
+    async with connect() as host, await host.actor(Counter, 40, errors=[OwnError]) as counter:
+        try:
+            await counter.fail()
+        except OwnError as error:
+            print(await counter.add(), error)
+import asyncio
+asyncio.run(main())
+"""
+
+
+async def test_programs_and_snippets_start_actors(node, tmp_path):
+    (tmp_path / "program.py").write_text(CLASSES + USE)
+    results = [await node.run(each, executor=True) for each in (tmp_path / "program.py", CLASSES + USE)]
+    async with node.interpreter(executor=True) as python:
+        await python.run(CLASSES.replace("+ step()", "- step()"))
+        await python.run(CLASSES)
+        results.append(await python.run(USE))
+    assert [(each.stdout, each.stderr) for each in results] == [("42 mine\n", "")] * 3
+
+
+async def test_remote_actor_lives_until_it_is_killed_and_is_then_forgotten(cluster):
+    there = (await cluster.login("ada")).node
+    dialled = await there.dial(cluster.clusters[1].me)
+    room = await dialled.actor(Room)
+    child = await dialled.actor(Room, parent=room, link=room)
+    seat, process = await room.join("ada", print), weakref.ref(process_of(room))
+    del room, dialled
+    gc.collect()
+    assert [line async for line in await seat.history()] == ["lobby 10"]
+    await process_of(child).kill()
+
+    def is_forgotten():
+        gc.collect()
+        return process() is None
+
+    await until(is_forgotten)
+
+
+@pytest.mark.parametrize("isolation", ["shared", "auto"])
+async def test_remote_output_is_inherited_whole_and_stays_in_the_log(cluster, capsys, isolation):
+    there = (await cluster.login("ada")).node
+    async with await there.actor(Room, isolation=isolation) as room:
+        with pytest.raises(RuntimeError, match="stderr of its process"):
+            await room.bug()
+        await room.shout(20_000)  # more than a pipe holds
+    printed = capsys.readouterr()
+    assert printed.out == shouted(20_000)
+    assert "return {}.missing" in printed.err
+    assert (await process_of(room).log(stderr=True))[1].decode() == printed.err
+    async with await there.actor(Parent, executor="cluster", isolation=isolation) as parent:
+        await parent.shout_through_child(str(cluster.clusters[1].me), 3000)
+    assert capsys.readouterr().out == shouted(3000)
+
+
+async def test_client_copies_the_last_output_before_it_disconnects(cluster, capsys):
+    address, key = cluster.clusters[0].address, cluster.keys["ada"]
+    async with wetware.connect(address, runtime=cluster.place.runtime, key=key) as client:
+        await (await client.actor(Room)).shout(5000)
+        detached = await client.actor(Room, detached=True)
+        await detached.shout(1)
+    assert capsys.readouterr().out == shouted(5000)
+    await until(lambda: sum(len(node.ps()) for node in cluster.nodes) == 1)

@@ -1,0 +1,170 @@
+"""What is sent of an actor's modules. The reduced files run in a Python process of their own."""
+
+import importlib
+import subprocess
+import sys
+import textwrap
+
+import pytest
+
+from wetware import LocalError
+from wetware.spawn.class_source import files_for_classes
+
+
+@pytest.fixture
+def reduce(tmp_path, monkeypatch):
+    """Return a function that writes modules, and returns the files for the class `shop_app.Room`."""
+
+    def reduce(source, *, has_packages=False, **others):
+        for name, text in {"shop_app": source, **others}.items():
+            path = tmp_path / "original" / f"{name}.py"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(textwrap.dedent(text))
+        monkeypatch.syspath_prepend(tmp_path / "original")
+        return files_for_classes([importlib.import_module("shop_app").Room], has_packages=has_packages)
+
+    yield reduce
+    for name in [each for each in sys.modules if each.startswith("shop_")]:
+        del sys.modules[name]
+
+
+@pytest.fixture
+def evaluate(tmp_path):
+    def evaluate(files, expression):
+        for name, content in files.items():
+            (tmp_path / "sent" / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / "sent" / name).write_bytes(content)
+        command = [sys.executable, "-S", "-c", f"from shop_app import Room; print({expression})"]
+        done = subprocess.run(command, cwd=tmp_path / "sent", capture_output=True, text=True, check=False)
+        return done.stdout.strip() or done.stderr
+
+    return evaluate
+
+
+@pytest.mark.parametrize("future", ["", "from __future__ import annotations"])
+def test_only_what_the_class_reaches_is_sent_and_keeps_its_lines(reduce, evaluate, future):
+    source = f"""\
+        {future}
+        import logging, re, socket
+        import xml.etree.ElementTree
+        from dataclasses import dataclass
+        from decimal import Decimal
+        from math import *
+        from typing import Literal, TypeVar
+        try:
+            import missing_module as json
+        except ImportError:
+            import json
+
+        PASSWORD = "hunter2"
+        LIMITS = {{"seats": (len(PASSWORD), float("inf")), "fee": Decimal("4.90")}}
+        WORD = re.compile("[a-z]+")
+        log = logging.getLogger(__name__)
+        T = TypeVar("T")
+        connection = socket.socket
+        node = object()
+
+        @dataclass
+        class Guest:
+            name: str
+
+        def twice(function):
+            return lambda text: 2 * function(text)
+
+        def shout(text: T):
+            return text.upper()
+
+        shout = twice(shout)
+
+        if PASSWORD:
+            class Base:
+                GREETING = '''a
+          b'''
+
+        class Room(Base):
+            def join(self, guest: "list[Guest]", place: Literal["node"] = "node"):
+                log.debug(xml.etree.ElementTree.Element("a"))
+                return shout(WORD.match("ab1")[0]), json.dumps(floor(2.5)), LIMITS, self.GREETING
+
+        print("the module has run")
+        """
+    files = reduce(source)
+    (sent,) = files.values()
+    assert not any(word in sent for word in (b"hunter2", b"socket", b"has run", b"missing_module"))
+    assert b"class Guest" in sent
+    room = sys.modules["shop_app"].Room
+    shown = evaluate(files, "Room().join([]), Room.join.__code__.co_firstlineno")
+    assert shown == f"{room().join([])} {room.join.__code__.co_firstlineno}"
+
+
+def test_other_modules_of_the_user_are_reduced_too(reduce, evaluate):
+    files = reduce(
+        "from shop_lib import Base as Parent\nSIZE = 1\nclass Room(Parent):\n    size = SIZE",
+        **{
+            "shop_lib/__init__": "from .base import Base\nSECRET = 'hunter2'",
+            "shop_lib/base": "SIZE = 2\nclass Base:\n    def own_size(self): return SIZE",
+        },
+    )
+    assert b"hunter2" not in b"".join(files.values())
+    assert evaluate(files, "Room.size, Room().own_size()") == "1 2"
+
+
+def test_definition_that_has_run_is_sent(reduce, evaluate):
+    source = """
+        if True:
+            def pick(): return "first"
+        else:
+            def pick(): return "second"
+        class Room:
+            picked = pick()
+        """
+    assert evaluate(reduce(source), "Room.picked") == "first"
+
+
+def test_later_statements_that_amend_a_definition_are_sent(reduce, evaluate):
+    source = """
+        from functools import singledispatch
+        from shop_lib import SEEN, remember
+        @singledispatch
+        def describe(value): return "other"
+        @describe.register(int)
+        def _(value): return "number"
+        class Room:
+            limit = 1
+            def get(self):
+                remember()
+                return self.limit, describe(1), SEEN
+        Room.limit = 5
+        """
+    files = reduce(source, shop_lib="SEEN = []\ndef remember(): SEEN.append(1)")
+    assert evaluate(files, "Room().get()") == "(5, 'number', [1])"
+
+
+def test_constant_set_has_one_order(reduce):
+    (sent,) = reduce("NAMES = set('hgfedcba')\nclass Room:\n    names = NAMES").values()
+    assert repr(sorted("abcdefgh")).encode() in sent
+
+
+@pytest.mark.parametrize(
+    ("line", "problem"),
+    [
+        ("import threading; thing = threading.Lock()", "a lock is not a plain constant"),
+        ("thing = [object()]", "a list is not a plain constant"),
+        ("thing = []; thing.append(thing)", "a list is not a plain constant"),
+        ("class thing: pass\nif False:\n    thing.limit = 1", "a block changes it"),
+        ("class thing: pass\nif False:\n    class thing(int): pass", "a block changes it"),
+        ("import shop_lib as thing", "it is a whole module"),
+        ("from blake3 import blake3 as thing", "it needs the package 'blake3'"),
+        ("exec('def thing(): pass')", "its source cannot be found"),
+    ],
+)
+def test_what_cannot_be_sent_is_named_with_its_user(reduce, line, problem):
+    source = f"{line}\ndef helper(): return thing\nclass Room:\n    def get(self): return helper()"
+    with pytest.raises(LocalError, match=f"cannot send 'thing', which helper uses, because {problem}"):
+        reduce(source, shop_lib="")
+
+
+def test_installed_package_is_imported_if_there_are_packages(reduce):
+    files = reduce("import blake3\nclass Room:\n    hash = blake3.blake3", has_packages=True)
+    assert list(files) == ["shop_app.py"]
+    assert files["shop_app.py"].startswith(b"import blake3\n")
