@@ -4,5 +4,5 @@ import sys
 from pathlib import Path
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-for folder in ("site", "crawler", "crawler/crawler_worker"):
+for folder in ("actors", "site", "crawler", "crawler/crawler_worker"):
     sys.path.append(str(EXAMPLES / folder))
