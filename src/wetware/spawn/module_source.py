@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import ast
 import inspect
+import io
 import linecache
+import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -81,10 +83,13 @@ class Statement(NamedTuple):
 
 
 def statements_of(module: ModuleType) -> list[Statement]:
-    """Return a module's statements in order. Without a file, those are all snippets or notebook cells."""
+    """Return a module's statements in order. Without a file, those of `python -c` or of all snippets."""
     if file := vars(module).get("__file__"):
         linecache.checkcache(file)
         return [*_parsed(file, tuple(linecache.getlines(file, vars(module))))]
+    if module.__name__ == "__main__" and sys.argv[:1] == ["-c"] and len(sys.orig_argv) > len(sys.argv):
+        command = sys.orig_argv[-len(sys.argv)]
+        return [*_parsed("<string>", tuple(io.StringIO(command, None)))]
     cells = [(name, entry) for name, entry in list(linecache.cache.items()) if entry[1:2] == (None,)]
     return [each for name, _ in cells for each in _parsed(name, tuple(linecache.getlines(name)))]
 
