@@ -129,15 +129,16 @@ def test_later_statements_that_amend_a_definition_are_sent(reduce, evaluate):
         def describe(value): return "other"
         @describe.register(int)
         def _(value): return "number"
+        describe.register(str, lambda value: "text")
         class Room:
             limit = 1
             def get(self):
                 remember()
-                return self.limit, describe(1), SEEN
+                return self.limit, describe(1), describe(""), SEEN
         Room.limit = 5
         """
     files = reduce(source, shop_lib="SEEN = []\ndef remember(): SEEN.append(1)")
-    assert evaluate(files, "Room().get()") == "(5, 'number', [1])"
+    assert evaluate(files, "Room().get()") == "(5, 'number', 'text', [1])"
 
 
 def test_constant_set_has_one_order(reduce):

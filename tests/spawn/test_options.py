@@ -116,6 +116,8 @@ async def samples(world, path, seen):
     await world.client.secrets.set("key", "value")
     other = await (world.remote if path == "remote" else world.node).spawn(SLEEPER)
     objects, usage = {"shop": "cluster/shop" if stored else lambda: 1}, Usage()
+    if stored:  # or the work would wait for a worker
+        await world.node.cap_store.set("cluster/shop", lambda: 1)
     if path == "guest":
         world.base.update(cap_store=True, capabilities={"data": VolumeServer(folder, (), writable=False)})
         objects, folder = Code("{'shop': lambda: 1}"), "data"

@@ -648,7 +648,10 @@ def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, ha
             elif call_in != "caller":
                 hint = """ (if it needs its owner's thread or event loop, pass call_in="caller")"""
                 hint += "" if call_in else '; a worker passes call_in="thread" to `exported`'
-    _log.error("a host function called by a guest %s%s", problem, hint, exc_info=error)
+    subject = "an exported function" if _IS_GUEST else "a host function called by a guest"
+    trace = error.__traceback__
+    own = trace.tb_next if _IS_GUEST and has_started and not has_run and trace else trace  # without `invoke`
+    _log.error("%s %s%s", subject, problem, hint, exc_info=(type(error), error, own))
     if _IS_GUEST:
         return RuntimeError(f"the function {problem}; the stderr of its process has the cause (`ww logs`)")
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")

@@ -55,12 +55,14 @@ class Statement(NamedTuple):
         return has_value and any(isinstance(each, ast.Name) and each.id == name for each in targets)
 
     def amends(self, name: str) -> bool:
-        """Return whether it has the form `name = cache(name)`, `name.limit = 5` or `@name.register`."""
+        """Return whether it has the form `name = cache(name)`, `name.limit = 5` or `name.register(…)`."""
         node = self.node
         if isinstance(node, DEFINITIONS):
             parts = [each.func if isinstance(each, ast.Call) else each for each in node.decorator_list]
         elif self.assigns(name):
             return name in self.names_read()
+        elif isinstance(node, ast.Expr) and isinstance(node.value, ast.Call):
+            return ast.unparse(node.value.func) == f"{name}.register"
         else:
             parts = node.targets if isinstance(node, ast.Assign) else []
         return any(isinstance(each, ast.Attribute) and ast.unparse(each.value) == name for each in parts)
