@@ -46,6 +46,8 @@ MEANINGS: Final = {
     "network": "`true` grants the hosts that the node allows with `--http` and `--connect`.",
     "packages": "The packages that the code may import, as a list of requirements.",
     "program": "The path of the program, relative to the file, as the command takes it. Required.",
+    "public_ports": "`true` lets anyone who knows a new sandbox's id [open its ports](gateway.md#ports). "
+    "Needs version 0.4.0.",
     "schedule": "The queue's [schedules](#queuequeueschedulename), as named tables.",
     "secret_headers": "Secrets to send as HTTP headers, in the form `{ HOST = { HEADER = NAME } }`.",
     "secrets": "Secrets to pass as environment variables, in the form `{ VARIABLE = NAME }`.",

@@ -6,6 +6,7 @@ Its backend lives on one event loop, usually the background node's. Each method 
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 from contextlib import nullcontext, suppress
 from functools import partial
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.envelope import Typed
     from wetware.sandbox.call_places import CallIn
     from wetware.sandbox.files import Files
+    from wetware.sandbox.ports import Forwards
     from wetware.sandbox.result import Result
     from wetware.schema.capstore_capnp import CapStore
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
@@ -47,6 +49,8 @@ __all__ = ["AUTO", "CALLER", "AsyncSandbox", "SandboxOptions", "given_options"]
 _T = TypeVar("_T")
 _OWN_OPTIONS: Final = frozenset({"name", "expires", "cluster", "template", "id"})
 _INSTALL_SECONDS: Final = 600.0
+
+_log = logging.getLogger("wetware.sandbox")
 
 
 class SandboxOptions(InterpreterSpec, total=False):
@@ -104,6 +108,8 @@ class _Core:
         self.backend: Backend | None = None
         self._lock, self._is_closed, self._pid = asyncio.Lock(), False, os.getpid()
         self._cancel_exit: Callable[[], object] = lambda: None
+        self._forwards: Forwards | None = None
+        self._watching: asyncio.Task[None] | None = None
 
     @property
     def is_inherited(self) -> bool:
@@ -128,6 +134,28 @@ class _Core:
             raise
         self._cancel_exit = close_at_exit(self.close)
 
+    async def forward(self, backend: Backend, port: int, local: int) -> int:
+        from wetware.sandbox.ports import Forwards  # loads the RPC layer
+
+        async def close_when_deleted(kept: KeptBackend, forwards: Forwards) -> None:
+            await kept.wait_until_deleted()
+            await forwards.close()
+
+        if self._forwards is None:
+            self._forwards = Forwards(
+                backend.ports, partial(_log.warning, "a forwarded connection failed: %s")
+            )
+            if isinstance(backend, KeptBackend):
+                self._watching = asyncio.create_task(close_when_deleted(backend, self._forwards))
+        return await self._forwards.add(port, local)
+
+    async def _close_forwards(self) -> None:
+        forwards, self._forwards = self._forwards, None
+        if self._watching is not None:
+            self._watching.cancel()
+        if forwards is not None:
+            await forwards.close()
+
     def reopen(self) -> None:
         self._is_closed = False
 
@@ -140,6 +168,7 @@ class _Core:
         async with self._lock:
             backend, self.backend, self._is_closed = self.backend, None, True
             try:
+                await self._close_forwards()
                 if backend is not None:
                     await backend.close(delete=delete)
             finally:
@@ -294,6 +323,15 @@ class AsyncSandbox:
             raise LocalError('this sandbox may install nothing: create it with `installable`, such as ["*"]')
         result = await self.commands.run(["python", "-m", "pip", "install", *requirements], timeout=timeout)
         return _checked(result, f"cannot install {', '.join(requirements)}")
+
+    async def forward(self, port: int, local: int = 0) -> int:
+        """Make one of its ports reachable on 127.0.0.1 until it is closed, and return the local port.
+
+        Every user of this machine can connect to that. A connection is reset while no server listens, and
+        does not wake the sandbox. `local` chooses the port; by default it is any free one. In a cluster, this
+        needs version 0.4.0.
+        """
+        return await self._use(lambda backend: self._core.forward(backend, port, local))
 
     async def restart(self) -> Result:
         """Replace its interpreter. Its files and installed packages stay, but no variable or command does."""

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
 from wetware.agents.options import step_limits_of, with_default_isolation
 from wetware.errors import LocalError, WetwareError
-from wetware.kept.client import RelayedSandbox
+from wetware.kept.client import END_POLL_INTERVAL_SECONDS, RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.files import Files
     from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
     from wetware.sandbox.result import Result
+    from wetware.schema.sandbox_capnp import Ports
 
 __all__ = ["Backend", "KeptBackend", "SessionBackend"]
 
@@ -70,6 +71,9 @@ class Backend(Protocol):
     async def files(self) -> Files: ...
 
     async def commands(self) -> Commands: ...
+
+    async def ports(self) -> Ports | None:
+        """Return the capability for its ports, or None if it has no process. It is not woken."""
 
     async def fork(self, *, force: bool) -> Backend: ...
 
@@ -169,6 +173,9 @@ class SessionBackend:
 
     async def commands(self) -> Commands:
         return (await self._interpreter()).commands
+
+    async def ports(self) -> Ports | None:
+        return self._python._ports()  # noqa: SLF001 - not public
 
     def refuse_own_function(self) -> None:
         if self._snippets & _ENCLOSING.get():  # the two would wait for each other
@@ -295,6 +302,16 @@ class KeptBackend:
 
     async def commands(self) -> Commands:
         return (await self.handle()).commands
+
+    async def ports(self) -> Ports:
+        return await (await self.handle())._ports()  # noqa: SLF001 - not public
+
+    async def wait_until_deleted(self) -> None:
+        """Return once it has expired, or any client has killed it."""
+        while True:
+            with contextlib.suppress(WetwareError):  # another node may answer
+                return await (await self.handle())._wait_until_deleted()  # noqa: SLF001 - not public
+            await asyncio.sleep(END_POLL_INTERVAL_SECONDS)
 
     async def fork(self, *, force: bool) -> KeptBackend:
         info = await (await self.handle()).fork(force=force)

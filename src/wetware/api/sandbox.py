@@ -176,6 +176,7 @@ class Sandbox(Blocking[AsyncSandbox]):
     run = blocking(AsyncSandbox.run)
     call = blocking(AsyncSandbox.call)
     install = blocking(AsyncSandbox.install)
+    forward = blocking(AsyncSandbox.forward)
     restart = blocking(AsyncSandbox.restart)
     fork = blocking_as(_blocking_sandbox, AsyncSandbox.fork)
     pause = blocking(AsyncSandbox.pause)

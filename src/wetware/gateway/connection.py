@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import json
 from functools import partial
@@ -13,15 +14,14 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from uvicorn._types import ASGI3Application, ASGIReceiveCallable, ASGISendCallable, Scope
     from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
     from wetware.gateway.settings import Settings
 
-__all__ = ["KEEP_ALIVE_SECONDS", "limited_connection"]
+__all__ = ["KEEP_ALIVE_SECONDS", "Client", "client_of", "limited_connection"]
 
 MAX_HEAD_BYTES: Final = 64 << 10
 _DISCARD_MARGIN_BYTES: Final = 256 << 20
@@ -30,6 +30,8 @@ _MAX_UNSENT_BYTES: Final = 4 << 10
 """What may be unsent when a request begins. TLS has records of its own to send."""
 KEEP_ALIVE_SECONDS: Final = 75
 """Longer than the 60 s after which proxies close an idle connection, or they would reuse a closing one."""
+_UNSENT_POLL_SECONDS: Final = 0.25
+_CLIENT_KEY: Final = "wetware.client"
 
 
 class _WithClose:
@@ -54,6 +56,7 @@ class _LimitedConnection(HttpToolsProtocol):
     _head_bytes = 0
     _discardable_bytes = 0
     _expects_body = False
+    raw_input: asyncio.StreamReader | None = None  # once it no longer speaks HTTP
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
         if transport.get_extra_info("sslcontext"):
@@ -76,6 +79,9 @@ class _LimitedConnection(HttpToolsProtocol):
             self.cycle.transport = self.transport  # the wrapper forms a reference cycle
 
     def data_received(self, data: bytes) -> None:
+        if self.raw_input is not None:
+            self.raw_input.feed_data(data)
+            return
         if self._is_discarding:
             self._discardable_bytes -= len(data)
             if self._discardable_bytes < 0:
@@ -127,10 +133,14 @@ class _LimitedConnection(HttpToolsProtocol):
             try:
                 await app(scope, receive, send)
             finally:
+                del cast("dict[str, object]", scope)[_CLIENT_KEY]  # it forms a reference cycle
                 # The transport is closed next, which would wait forever for a client that does not read.
                 if not cycle.response_complete and self in self.connections:
                     self._start_timer(KEEP_ALIVE_SECONDS)
 
+        client = cast("dict[str, object]", cycle.scope)[_CLIENT_KEY] = Client(self, cycle)
+        if client.wants_upgrade:  # the parser would take its body for the next request
+            cycle.keep_alive = False
         cycle.transport = cast("asyncio.Transport", _WithClose(self.transport, self._close_after_body))
         super()._start_asgi_task(cycle, answer)
 
@@ -176,6 +186,57 @@ class _LimitedConnection(HttpToolsProtocol):
             head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
             self.transport.write(f"HTTP/1.1 {status} {status.phrase}\r\n{head}\r\n\r\n{body}".encode())
             self.transport.close()
+
+
+class Client:
+    """The connection of one request, for a route that passes on a sandbox's response.
+
+    Attributes:
+        wants_upgrade: whether the request asks for another protocol.
+    """
+
+    def __init__(self, connection: _LimitedConnection, cycle: RequestResponseCycle) -> None:
+        self.wants_upgrade = connection.parser.should_upgrade()
+        self._connection = connection
+        self._cycle = cycle
+
+    def take_over(self) -> asyncio.StreamReader:
+        """Stop speaking HTTP, and return the further input. The connection closes when the route returns."""
+        self._cycle.response_started = True
+        reader = self._connection.raw_input = asyncio.StreamReader()
+        reader.set_transport(self._connection.transport)  # which it pauses while its buffer is full
+        return reader
+
+    async def write(self, content: bytes) -> None:
+        """Send bytes after `take_over`, and wait while the client is slow."""
+        if not self._connection.transport.is_closing():
+            self._connection.transport.write(content)
+            await self._connection.flow.drain()
+
+    async def wait_for_reader(self) -> bool:
+        """Wait until the client has read more of the response. Return False if nothing is left for it."""
+        before = self._unsent_bytes
+        while 0 < before <= self._unsent_bytes:  # noqa: ASYNC110 - a transport has no event for it
+            await asyncio.sleep(_UNSENT_POLL_SECONDS)
+        return self._unsent_bytes > 0
+
+    @property
+    def _unsent_bytes(self) -> int:
+        return self._connection.transport.get_write_buffer_size() if self._is_current else 0
+
+    @property
+    def _is_current(self) -> bool:
+        return self._connection in self._connection.connections and self._connection.cycle is self._cycle
+
+    def abort(self) -> None:
+        """Drop the connection and its unsent bytes, unless it serves another request by now."""
+        if self._is_current:
+            self._connection.abort()
+
+
+def client_of(scope: Mapping[str, object]) -> Client:
+    """Return the connection of a request."""
+    return cast("Client", scope[_CLIENT_KEY])
 
 
 def limited_connection(settings: Settings) -> type[asyncio.Protocol]:

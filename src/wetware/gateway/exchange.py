@@ -105,6 +105,9 @@ class Exchange:
 
     async def send(self, message: Message) -> None:
         """Pass on a part of the response."""
+        if message["type"] == "wetware.upgrade":  # the route writes to the connection itself from now on
+            self.status = message["status"]
+            return
         if message["type"] == "http.response.start":
             self.status = message["status"]
         elif not message.get("more_body"):

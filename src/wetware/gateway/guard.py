@@ -2,10 +2,11 @@
 
 Invariants:
 
-1. Only the health check is answered without a credential that a node has accepted.
+1. Only the health check and public ports are answered without a credential that a node has accepted.
 2. No body is buffered for a request that has no valid credential, or exceeds a limit.
 3. An access token reaches only the routes of its own sandbox.
 4. A route is cancelled when its client disconnects, or its session ends.
+5. A host name that belongs to an application's port reaches no route. Its visitors have quotas of their own.
 
 Tests: `tests/gateway/test_gateway_guard.py`.
 """
@@ -14,6 +15,7 @@ from __future__ import annotations
 
 import logging
 import time
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -25,11 +27,14 @@ from wetware.gateway.admission import Admission
 from wetware.gateway.caller import SCOPE_KEY, Caller, caller_of
 from wetware.gateway.errors import HttpError, error_response
 from wetware.gateway.exchange import Exchange, check_body_size
-from wetware.gateway.headers import HostNames, credential_of, read_headers
+from wetware.gateway.headers import HostNames, credential_of, read_headers, visitor_credential_of
+from wetware.gateway.pages import serve_page
 from wetware.gateway.run_queue import is_run_request, run_error
 from wetware.tokens.errors import InvalidTokenError
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from starlette.types import ASGIApp, Receive, Scope, Send
 
     from wetware.gateway.sessions import Sessions
@@ -66,6 +71,9 @@ class Guard:
         self.has_reported = True
         self.outcomes = dict.fromkeys(("ok", "invalid", *_OUTCOMES.values()), 0)
         self.admission = Admission(settings)
+        # Requests cannot be evicted like idle connections, so visitors must leave most of those to others.
+        max_visits = min(settings.max_requests, -(-settings.max_connections // 4))
+        self._visitors = Admission(replace(settings, max_requests=max_visits))
         self._api = api
         self._ports = ports
         self._sessions = sessions
@@ -78,11 +86,18 @@ class Guard:
         """Whether the gateway reaches a node."""
         return self.has_reported and self._sessions.backend.is_connected
 
+    def is_page(self, scope: Scope) -> bool:
+        """Return whether a request is for an application in a sandbox."""
+        host = next((value for name, value in scope["headers"] if name == b"host"), b"")
+        return self._names.page_of(host.decode("latin-1")) is not None
+
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer an HTTP request."""
         exchange, began = Exchange(receive, send), time.monotonic()
         timeout = self._settings.queue_timeout
-        queued_until = began + timeout if timeout and is_run_request(scope) else 0.0
+        queued_until = (
+            began + timeout if timeout and is_run_request(scope) and not self.is_page(scope) else 0.0
+        )
         try:
             await self._handle(scope, exchange, queued_until)
             status = exchange.status
@@ -105,6 +120,9 @@ class Guard:
 
     async def _handle(self, scope: Scope, exchange: Exchange, queued_until: float) -> None:
         headers, settings = read_headers(scope["headers"]), self._settings
+        if page := self._names.page_of(headers.get(b"host", "")):
+            await self._handle_visit(scope, exchange, headers, *page)
+            return
         sandbox, port = self._names.sandbox_of(headers)
         is_health_check = scope["path"] == "/health" and scope["method"] in ("GET", "HEAD")
         # Before the check of `Host`, because load balancers send names of their own.
@@ -137,12 +155,31 @@ class Guard:
         finally:
             charge.release()
 
+    async def _handle_visit(
+        self, scope: Scope, exchange: Exchange, headers: Mapping[bytes, str], sandbox: str, port: int
+    ) -> None:
+        credential, settings = visitor_credential_of(headers, sandbox), self._settings
+        session = await self._sessions.get(credential)
+        check_body_size(int(headers.get(b"content-length", "").lstrip("0") or 0), settings.max_body)
+        payer = credential.token or session.account  # strangers cannot lock out those with a traffic token
+        charge = self._visitors.charge_for(payer)
+        scope[SCOPE_KEY] = Caller(credential, session, sandbox, port, settings, charge)
+        try:
+            self._visitors.admit(payer, charge)
+            with self._sessions.using(credential, exchange.end):
+                await exchange.run(serve_page, scope, charge, settings.max_body, settings.body_seconds)
+        finally:
+            charge.release()
+
     def metrics(self) -> list[Metric]:
         """Return the metrics of requests."""
         return [
             Metric("gateway_requests_total", "Finished requests.", self.outcomes, "outcome"),
             Metric("gateway_request_seconds", "Duration of requests, including streams.", self._durations),
             Metric("gateway_active_requests", "Requests in progress.", self.admission.active),
+            Metric(
+                "gateway_active_visits", "Requests to sandboxes' ports in progress.", self._visitors.active
+            ),
             Metric("gateway_queued_requests", "Requests that wait for their turn.", self.admission.queued),
             Metric("gateway_healthy", "1 if the gateway reaches a node.", int(self.is_healthy)),
         ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import re
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.gateway.errors import HttpError
@@ -16,8 +17,11 @@ if TYPE_CHECKING:
 
     from wetware.gateway.settings import Settings
 
-__all__ = ["HostNames", "credential_of", "read_headers"]
+__all__ = ["OWN_PORTS", "HostNames", "credential_of", "read_headers", "visitor_credential_of"]
 
+OWN_PORTS: Final = (0, 49983, 49999)
+"""The ports of a sandbox that the gateway answers itself: none given, files and commands, and code."""
+_MAX_PORT: Final = 65535
 _GUARDED_HEADERS: Final = frozenset(
     {b"host", b"origin", b"content-length", b"authorization", b"x-api-key", b"x-access-token"}
     | {b"e2b-sandbox-id", b"e2b-sandbox-port", b"e2b-traffic-access-token"}
@@ -53,7 +57,20 @@ def credential_of(headers: Mapping[bytes, str]) -> Credential:
                 text = base64.b64decode(value).decode().partition(":")[2]
     if not text:
         raise InvalidTokenError("the request has no token: send `Authorization: Bearer TOKEN`")
-    return Credential.parse(text)
+    credential = Credential.parse(text)
+    if credential.is_for_ports:
+        raise InvalidTokenError("a traffic token opens only an application's ports: send the access token")
+    return credential
+
+
+def visitor_credential_of(headers: Mapping[bytes, str], sandbox: str) -> Credential:
+    """Like `credential_of`, for an application's port. The other headers belong to the application."""
+    if not (text := headers.get(b"e2b-traffic-access-token")):
+        return Credential.of_stranger(sandbox)
+    credential = Credential.parse(text)
+    if credential.sandbox != sandbox:
+        raise InvalidTokenError("this is not the traffic token of this sandbox: connect to it first")
+    return replace(credential, is_for_ports=True)
 
 
 class HostNames:
@@ -73,6 +90,16 @@ class HostNames:
             if found is None:
                 raise HttpError(400, "invalid E2b-Sandbox-Id or E2b-Sandbox-Port: send an id and a number")
         return ("", 0) if found is None else (found[2], int(found[1]))
+
+    def page_of(self, host: str) -> tuple[str, int] | None:
+        """Return the sandbox and the application's port that a `Host` names, if any.
+
+        No other header selects one, so each port of each sandbox has an origin of its own.
+        """
+        found = self._sandbox_label(_without_port(host))
+        if found is None or (port := int(found[1])) in OWN_PORTS or port > _MAX_PORT:
+            return None
+        return found[2], port
 
     def _sandbox_label(self, name: str) -> re.Match[str] | None:
         label, _, domain = name.partition(".")

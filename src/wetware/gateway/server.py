@@ -23,7 +23,7 @@ from wetware.gateway.sessions import Sessions
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from starlette.types import ASGIApp
+    from starlette.types import ASGIApp, Receive, Scope, Send
     from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
     from wetware.gateway.handover import Share
@@ -37,6 +37,16 @@ log: Final = logging.getLogger("wetware.gateway")
 REPORT_INTERVAL_SECONDS: Final = 5.0
 _UNDO_SECONDS: Final = 3.0
 """How long cancelled requests get to undo their work at a stop. More would take time from the last saves."""
+
+
+def _with_origins(guard: Guard, origins: tuple[str, ...]) -> ASGIApp:
+    """Let these origins use the routes. An application in a sandbox decides that for itself."""
+    routes = CORSMiddleware(guard, origins, allow_methods=["*"], allow_headers=["*"], expose_headers=["*"])
+
+    async def app(scope: Scope, receive: Receive, send: Send) -> None:
+        await (guard if guard.is_page(scope) else routes)(scope, receive, send)
+
+    return app
 
 
 class HttpGateway(Endpoint):
@@ -92,7 +102,7 @@ class HttpGateway(Endpoint):
     def _create_server(self) -> uvicorn.Server:
         app: ASGIApp = self._guard
         if origins := self._settings.allow_origin:
-            app = CORSMiddleware(app, origins, allow_methods=["*"], allow_headers=["*"], expose_headers=["*"])
+            app = _with_origins(self._guard, origins)
         config = uvicorn.Config(
             app,
             http=limited_connection(self._settings),

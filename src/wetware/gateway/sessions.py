@@ -18,7 +18,7 @@ from wetware.gateway.spreading import SpreadSession
 from wetware.schema.gateway_capnp import Gateway
 from wetware.tokens import GATEWAY_GRANT
 from wetware.tokens.client import TokenClient
-from wetware.tokens.errors import InvalidTokenError
+from wetware.tokens.errors import InvalidTokenError, NotPermittedError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
@@ -136,7 +136,8 @@ class Sessions:
             finally:
                 self._pending -= 1
             self._problem = ""
-        return SpreadSession(router, client, reach) if router else client
+        # A visitor's node forwards to the sandbox. To choose one would let strangers steer the placement.
+        return SpreadSession(router, client, reach) if router and not credential.is_for_ports else client
 
     @contextlib.contextmanager
     def using(self, credential: Credential, end: Callable[[WetwareError], None]) -> Iterator[None]:
@@ -157,7 +158,7 @@ class Sessions:
         while not self._is_closed:
             try:
                 return await (router.send(reach, accept) if router else reach(""))
-            except InvalidTokenError:
+            except (InvalidTokenError, NotPermittedError):
                 raise
             except WetwareError as error:  # the request is not at fault, and its sender may be a stranger
                 if self._problem != str(error):

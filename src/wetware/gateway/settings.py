@@ -35,6 +35,7 @@ class Settings:
         queue_timeout: how long `/run_code` waits for capacity before it gets 504; 0 for no queue.
         head_seconds: the time for a new connection's first headers.
         body_seconds: the time for a request's body.
+        page_idle_seconds: the time for which a request to a sandbox's port may pass no byte.
     """
 
     listen: str = "127.0.0.1:49980"
@@ -52,6 +53,7 @@ class Settings:
     queue_timeout: float = 0.0
     head_seconds: float = 10.0
     body_seconds: float = 120.0
+    page_idle_seconds: float = 300.0
 
     def __post_init__(self) -> None:
         """Refuse names that no request could match."""

@@ -61,22 +61,29 @@ class BufferCharge:
         if self._traffic >= MEASURE_AFTER_BYTES:
             self._measure()
 
+    def fits(self) -> bool:
+        """Charge for buffers that are still empty. If a limit refuses that, the caller must drop them."""
+        return self._update() is None
+
     def _measure(self) -> None:
+        if (over := self._update()) is not None:
+            # Later, because the caller may be in the middle of a message, or of the guest's time slice.
+            asyncio.get_running_loop().call_soon(self._kill, over)
+
+    def _update(self) -> Limit | None:
+        """Charge for what the sources hold. If a limit refuses that, return the limit instead."""
         self._traffic = 0
         process = self._process
         if process is None:
-            return
+            return None
         held = sum(source() for source in self._sources)
         is_changing, self._held = held != self._held, held  # queued calls can start without further traffic
         allowed = max(process.fiber.limits.memory, MIN_LIMIT_BYTES)
         free = FREE_BYTES if process.root is None else 0  # once per sandbox
         over = Limit("memory", held, allowed) if held > allowed else self._charge(process, held - free)
-        loop = asyncio.get_running_loop()
-        if over is not None:
-            # Later, because the caller may be in the middle of a message, or of the guest's time slice.
-            loop.call_soon(self._kill, over)
-        elif (self.charged or is_changing) and self._timer is None:
-            self._timer = loop.call_later(MEASURE_INTERVAL_SECONDS, self._on_timer)
+        if over is None and (self.charged or is_changing) and self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(MEASURE_INTERVAL_SECONDS, self._on_timer)
+        return over
 
     def _on_timer(self) -> None:
         self._timer = None

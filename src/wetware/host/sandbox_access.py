@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
 from typing import TYPE_CHECKING
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.host.subprocesses import sandbox_of, start_command
 from wetware.wasm.posix.file_requests import perform
+from wetware.wasm.posix.port_bridge import PortBridge
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.host.process import Process
     from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.sandbox_access import (
@@ -51,6 +56,18 @@ class _SharedAccess:
             self._process, argv, env=env, cwd=cwd or None, stdin=stdin, stdout=stdout, stderr=stderr
         )
         return _SharedCommand(started, sandbox, self._process)
+
+    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+        def later(callback: Callable[[], object]) -> None:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(callback)
+
+        loop = asyncio.get_running_loop()
+        sandbox = await sandbox_of(self._process)  # only then may this thread charge memory to the root
+        bridge = PortBridge(source, output, later)
+        if number := bridge.connect(sandbox.root_fiber, port, request):
+            raise OSError(number, os.strerror(number))
+        return bridge.close
 
 
 class _SharedCommand:

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from wetware.host.process import Process
+    from wetware.host.sandbox_ports import PortConnections
     from wetware.schema import sandbox_capnp as wire
     from wetware.schema.core_capnp import Limits, State, State_Server
     from wetware.wasm.sandbox_access import SandboxAccess, StartedCommand
@@ -163,6 +164,18 @@ class SandboxFacade(Sandbox_Server):
             ended.result()  # it may have too many monitors
         self.check_running()
         return {"starved": clock.result().which == NODE_CPU}
+
+    async def connect(
+        self, *, port: int, request: memoryview, is_visitor: bool, context: object
+    ) -> wire.Ports_ConnectResults_Fields:
+        self.check_running()
+        return await self._connections.connect(port, request, self.check_running, is_visitor=is_visitor)
+
+    @cached_property
+    def _connections(self) -> PortConnections:
+        from wetware.host.sandbox_ports import PortConnections
+
+        return PortConnections(self._access, self._process.buffers)
 
     @cached_property
     def _access(self) -> SandboxAccess:

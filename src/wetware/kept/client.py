@@ -6,13 +6,14 @@ result = await node.sandboxes[info.id].run("x = 1")
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import inspect
 import json
 from dataclasses import asdict
 from functools import cached_property
 from signal import SIGKILL
-from typing import TYPE_CHECKING, Literal, Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias, TypeVar, cast
 
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
     from wetware.kept.connection import KeptConnection
     from wetware.sandbox.commands import Command, Commands
     from wetware.sandbox.files import Files
+    from wetware.schema.sandbox_capnp import Ports
 
 __all__ = [
     "KeptSandbox",
@@ -61,6 +63,7 @@ __all__ = [
     "wire_timeout",
 ]
 
+END_POLL_INTERVAL_SECONDS: Final = 2.0
 _T = TypeVar("_T")
 OnOutput: TypeAlias = "Callable[[Literal['stdout', 'stderr'], bytes], object]"
 
@@ -104,6 +107,7 @@ class KeptSandboxes:
         idle: float | str | None = None,
         internet: bool = True,
         default_env: Mapping[str, str] | None = None,
+        public: bool = False,
     ) -> SandboxInfo:
         """Start a sandbox.
 
@@ -119,6 +123,8 @@ class KeptSandboxes:
             internet: If false, it and its forks never get the template's `network`, `capabilities`,
                 `secret_headers` and `installable`.
             default_env: The variables to set unless `env` or the template has them.
+            public: Asks gateways to serve its ports without a token. That needs a template with
+                `public_ports`, internet, no `key` and version 0.4.0; `SandboxInfo.public` has the outcome.
 
         Raises:
             LocalError: An argument is invalid.
@@ -137,6 +143,7 @@ class KeptSandboxes:
             timeout=checked_seconds("timeout", timeout),
             on_timeout=on_timeout,
             idle=checked_seconds("idle", idle),
+            public=public,
         )
         call = self._target.create(options=options.checked().encode(), key=key)
         info = SandboxInfo.decode((await self._call(call)).info)
@@ -362,6 +369,18 @@ class KeptSandbox:
     def commands(self) -> Commands:
         """Runs commands, like `Interpreter.commands`. A started command outlives this client."""
         return self._connection.commands()
+
+    async def _ports(self) -> Ports:
+        """Return the capability for its ports. It is not woken."""
+        return self._client
+
+    async def _wait_until_deleted(self) -> None:
+        while True:
+            await asyncio.sleep(END_POLL_INTERVAL_SECONDS)
+            try:
+                await self.info()
+            except NoSandboxError:
+                return
 
     async def list_commands(self) -> list[CommandInfo]:
         """Return its running commands, whichever client has started them."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.host.extension import ClusterContext
     from wetware.host.guest_sessions import Guests
     from wetware.host.run_gate import RunGate
-    from wetware.kept.node.access import AccountState
+    from wetware.kept.node.access import Access, AccountState
     from wetware.kept.node.interpreter import Templates
     from wetware.kept.node.keeper import Keeper
     from wetware.kept.node.ledger import Address
@@ -88,6 +88,12 @@ class KeptExtension(Extension):
         """Return an account's sandboxes without its named sessions; with `only`, just the use of one."""
         return self._server(account, None, only)
 
+    def ports_for_visitors(self, account: PeerId, sandbox: str) -> Server:
+        """Return the ports of one sandbox, and nothing else of it."""
+        from wetware.kept.node.ports import VisitorPorts
+
+        return VisitorPorts(self._access(account, None, sandbox))
+
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
         if method == "saving":
             from wetware.kept.node.joint_stop import SavingServer
@@ -98,8 +104,12 @@ class KeptExtension(Extension):
         return self._server(account, None) if method == "sandboxes" else None
 
     def _server(self, account: PeerId, leases: Callable[[], Store] | None, only: str = "") -> Server:
-        from wetware.kept.node.access import Access, AccountState
         from wetware.kept.node.server import SandboxesServer
+
+        return SandboxesServer(self._access(account, leases, only))
+
+    def _access(self, account: PeerId, leases: Callable[[], Store] | None, only: str) -> Access:
+        from wetware.kept.node.access import Access, AccountState
 
         def check_grant() -> None:
             if not _may_keep(self._cluster.policy.decide(account)):
@@ -108,7 +118,7 @@ class KeptExtension(Extension):
                 )
 
         state = self._states.setdefault(account, AccountState())
-        return SandboxesServer(Access(str(account), state, self.keeper, check_grant, leases, only))
+        return Access(str(account), state, self.keeper, check_grant, leases, only)
 
     def _leases(self, account: PeerId) -> Store:
         from wetware.kv.client import Store

@@ -114,6 +114,7 @@ class SandboxOptions(JsonRecord):
     Attributes:
         template: Its name, and `NO_INTERNET_MARK` if that applies.
         defaults: The names in `env` that the template overrides. Earlier versions give None, which means all.
+        public: Whether it asks for public ports; in a stored record, whether it has got them.
     """
 
     template: str = ""
@@ -123,6 +124,7 @@ class SandboxOptions(JsonRecord):
     timeout: float | None = None
     on_timeout: Literal["kill", "pause"] = "kill"
     idle: float | None = None
+    public: bool = False
 
     @property
     def template_name(self) -> str:
@@ -169,6 +171,8 @@ class SandboxOptions(JsonRecord):
                 raise LocalError(f"invalid {name} {given!r:.60}: map text to text, without NUL")
         if not isinstance(self.defaults, list | None) or not all(map(is_text, self.defaults or ())):
             raise LocalError(f"invalid defaults {self.defaults!r:.60}: use a list of names")
+        if not isinstance(self.public, bool):
+            raise LocalError(f"invalid public {self.public!r:.60}: use True or False")
         if self.on_timeout not in ("kill", "pause"):
             raise LocalError(f"invalid on_timeout {self.on_timeout!r:.60}: use 'kill' or 'pause'")
         for name, seconds in ("timeout", self.timeout), ("idle", self.idle):
@@ -198,6 +202,7 @@ class SandboxInfo(JsonRecord):
         seconds_left: The rest of its timeout, if it has one and the node reports it.
         directory: The `PWD` in its `env`, where its code starts; usually empty.
         key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
+        public: Whether a gateway serves its ports without a token, while its template allows that.
         unapplied_env: Only from `create`: the names in its `env` whose values the existing sandbox lacks.
     """
 
@@ -220,6 +225,7 @@ class SandboxInfo(JsonRecord):
     internet: bool = True
     key: str = ""
     directory: str = ""
+    public: bool = False
     unapplied_env: Sequence[str] = field(default=(), compare=False)
 
     def encode(self) -> bytes:

@@ -71,13 +71,13 @@ EFFECTS: Final = {
     "core:State": "info keep forget",
     "core:Terminal": "login",
     "core:Volume": "writable directory* readOnly*",
-    "gateway:Gateway": "open report",
+    "gateway:Gateway": "open visit>open report",
     "host_object:GuestCalls": "takeReply setIdle",
     "host_object:HostObject": "call",
     "http:Requester,LoopbackGrants": "request get>request post>request narrowed* grantsLoopback",
     "kept:HeldSession": "save end confirm",
-    "kept:KeptSandbox sandbox:Sandbox": (
-        "keepFiles>file timer "
+    "kept:KeptSandbox sandbox:Sandbox,Ports": (
+        "keepFiles>file timer connect>file,start "
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"
     ),
     "kept:OutputSink": "write",

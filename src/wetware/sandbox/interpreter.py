@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession, Start
     from wetware.sandbox.spawner import Spawner
+    from wetware.schema.sandbox_capnp import Ports
 
 __all__ = ["Interpreter", "InterpreterSpec", "interpreter"]
 
@@ -174,6 +175,10 @@ class Interpreter:
         from wetware.sandbox.files import Files
 
         return Files(self._connect)
+
+    def _ports(self) -> Ports | None:
+        """Return the capability for its ports, or None if it has no process. It is not woken."""
+        return self._owner.running.ports if self._owner.is_running else None
 
     @asynccontextmanager
     async def _connect(self) -> AsyncIterator[Connection]:

@@ -10,4 +10,8 @@ interface Gateway {
 
   report @1 (url :Text, requests :UInt64, refused :UInt64, failed :UInt64, active :UInt32);
   # Tell the node that this gateway is alive, for the dashboard.
+
+  visit @2 (credential :Text, sandbox :Text) -> (account :Text, methods :Capability, ports :Capability);
+  # Like `open`, for only the `Ports` of one sandbox (`sandbox.capnp`). The credential is its traffic token or
+  # its access token, or empty if the sandbox is public. Since 0.4.0.
 }

@@ -51,6 +51,32 @@ class Gateway_ReportParams(_rt.StructReader, size=(4, 1), id=0xb06ac766ad1e0ee0)
         return _rt.new_message(Gateway_ReportParams_Builder, fields)
 class Gateway_ReportParams_Builder(Gateway_ReportParams, _rt.StructBuilder): __slots__ = ()
 
+class Gateway_VisitParams(_rt.StructReader, size=(0, 2), id=0xd664e2d4f3c3620a):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Gateway_VisitParams_Builder"
+    credential: _rt.Text = _rt.at(0)
+    sandbox: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Gateway_VisitParams_Fields]) -> Gateway_VisitParams_Builder:
+        return _rt.new_message(Gateway_VisitParams_Builder, fields)
+class Gateway_VisitParams_Builder(Gateway_VisitParams, _rt.StructBuilder): __slots__ = ()
+
+class Gateway_VisitResults(_rt.StructReader, size=(0, 3), id=0x8f326dce4658a7cc):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Gateway_VisitResults_Builder"
+    account: _rt.Text = _rt.at(0)
+    methods: _rt.Capability = _rt.at(1)
+    ports: _rt.Capability = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Gateway_VisitResults_Fields]) -> Gateway_VisitResults_Builder:
+        return _rt.new_message(Gateway_VisitResults_Builder, fields)
+class Gateway_VisitResults_Builder(Gateway_VisitResults, _rt.StructBuilder): __slots__ = ()
+class Gateway_VisitResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    methods: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
+    ports: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(2)
+class Gateway_VisitResults_Promise(Gateway_VisitResults_Pipeline, _rt.PendingCall[Gateway_VisitResults]): __slots__ = ()
+
 class Gateway(_rt.Client, id=0x886946de3153d558):
     """The capability of the grant `gateway`. Without a token, it gives access to no account."""
     __slots__ = ()
@@ -58,6 +84,8 @@ class Gateway(_rt.Client, id=0x886946de3153d558):
     OpenResults: _rt.TypeAlias = "Gateway_OpenResults"
     ReportParams: _rt.TypeAlias = "Gateway_ReportParams"
     ReportResults: _rt.TypeAlias = "_rt.Empty"
+    VisitParams: _rt.TypeAlias = "Gateway_VisitParams"
+    VisitResults: _rt.TypeAlias = "Gateway_VisitResults"
     Server: _rt.TypeAlias = "Gateway_Server"
     @_rt.method(0)
     def open(self, **params: _rt.Unpack[Gateway_OpenParams_Fields]) -> Gateway_OpenResults_Promise:
@@ -69,6 +97,12 @@ class Gateway(_rt.Client, id=0x886946de3153d558):
     def report(self, **params: _rt.Unpack[Gateway_ReportParams_Fields]) -> _rt.Empty_Promise:
         """Tell the node that this gateway is alive, for the dashboard."""
         ...
+    @_rt.method(2)
+    def visit(self, **params: _rt.Unpack[Gateway_VisitParams_Fields]) -> Gateway_VisitResults_Promise:
+        """Like `open`, for only the `Ports` of one sandbox (`sandbox.capnp`). The credential is its traffic token or
+        its access token, or empty if the sandbox is public. Since 0.4.0.
+        """
+        ...
 class Gateway_Server(_rt.Server, client=Gateway):
     __slots__ = ()
     @_rt.abstractmethod
@@ -79,6 +113,10 @@ class Gateway_Server(_rt.Server, client=Gateway):
     async def report(
         self, *, url: str, requests: int, refused: int, failed: int, active: int, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def visit(
+        self, *, credential: str, sandbox: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Gateway_VisitResults, Gateway_VisitResults_Fields]: ...
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Gateway_OpenParams_Fields = _rt.TypedDict("Gateway_OpenParams_Fields", {
@@ -90,4 +128,11 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Gateway_ReportParams_Fields = _rt.TypedDict("Gateway_ReportParams_Fields", {
         "url": "str | None", "requests": "int", "refused": "int", "failed": "int", "active": "int",
+    }, total=False)
+    Gateway_VisitParams_Fields = _rt.TypedDict("Gateway_VisitParams_Fields", {
+        "credential": "str | None", "sandbox": "str | None",
+    }, total=False)
+    Gateway_VisitResults_Fields = _rt.TypedDict("Gateway_VisitResults_Fields", {
+        "account": "str", "methods": "_rt.AnyClient | _rt.AnyServer | None",
+        "ports": "_rt.AnyClient | _rt.AnyServer | None",
     }, total=False)

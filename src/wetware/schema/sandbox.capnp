@@ -6,8 +6,19 @@
 
 using Core = import "core.capnp";
 using Process = import "process.capnp";
+using Tcp = import "tcp.capnp";
 
-interface Sandbox {
+interface Ports {
+  # Reaches the listeners on a sandbox's own loopback, and nothing else. Since 0.4.0.
+
+  connect @0 (port :UInt16, request :Data, isVisitor :Bool)
+    -> (connection :Tcp.Connection, errno :UInt16, reply :Data);
+  # Connect to a port. This neither wakes a kept sandbox nor counts as its use; a paused one gives EHOSTDOWN.
+  # A `request` of at most 64 KiB is written first, and `reply` then has the result of the first `pull`.
+  # With `isVisitor`, the call cannot take the last connections, which are left for the sandbox's owner.
+}
+
+interface Sandbox extends(Ports) {
   # Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it.
 
   file @0 (operation :Text, path :Data, offset :UInt64, content :Data, target :Data)

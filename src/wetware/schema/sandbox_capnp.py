@@ -16,6 +16,52 @@ from wetware.capnp import generated as _rt
 
 _FILE_ID = 0xd3b1c7a95e42f608
 
+class Ports_ConnectParams(_rt.StructReader, size=(1, 1), id=0xd384467ca5abb584):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Ports_ConnectParams_Builder"
+    port: _rt.UInt16 = _rt.at(0)
+    request: _rt.Data = _rt.at(0)
+    is_visitor: _rt.Bool = _rt.at(16)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Ports_ConnectParams_Fields]) -> Ports_ConnectParams_Builder:
+        return _rt.new_message(Ports_ConnectParams_Builder, fields)
+class Ports_ConnectParams_Builder(Ports_ConnectParams, _rt.StructBuilder): __slots__ = ()
+
+class Ports_ConnectResults(_rt.StructReader, size=(1, 2), id=0x9beea33daef8bcf9):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Ports_ConnectResults_Builder"
+    connection: _rt.Interface[tcp_capnp.Connection, tcp_capnp.Connection_Server] = _rt.at(0)
+    errno: _rt.UInt16 = _rt.at(0)
+    reply: _rt.Data = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Ports_ConnectResults_Fields]) -> Ports_ConnectResults_Builder:
+        return _rt.new_message(Ports_ConnectResults_Builder, fields)
+class Ports_ConnectResults_Builder(Ports_ConnectResults, _rt.StructBuilder): __slots__ = ()
+class Ports_ConnectResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    connection: _rt.Pipelined[tcp_capnp.Connection] = _rt.pipelined(0)
+class Ports_ConnectResults_Promise(Ports_ConnectResults_Pipeline, _rt.PendingCall[Ports_ConnectResults]): __slots__ = ()
+
+class Ports(_rt.Client, id=0x8c2f722c96923c30):
+    """Reaches the listeners on a sandbox's own loopback, and nothing else. Since 0.4.0."""
+    __slots__ = ()
+    ConnectParams: _rt.TypeAlias = "Ports_ConnectParams"
+    ConnectResults: _rt.TypeAlias = "Ports_ConnectResults"
+    Server: _rt.TypeAlias = "Ports_Server"
+    @_rt.method(0)
+    def connect(self, **params: _rt.Unpack[Ports_ConnectParams_Fields]) -> Ports_ConnectResults_Promise:
+        """Connect to a port. This neither wakes a kept sandbox nor counts as its use; a paused one gives EHOSTDOWN.
+        A `request` of at most 64 KiB is written first, and `reply` then has the result of the first `pull`.
+        With `isVisitor`, the call cannot take the last connections, which are left for the sandbox's owner.
+        """
+        ...
+class Ports_Server(_rt.Server, client=Ports):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def connect(
+        self, *, port: int, request: memoryview, is_visitor: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[Ports_ConnectResults, Ports_ConnectResults_Fields]: ...
+
 class Sandbox_FileParams(_rt.StructReader, size=(1, 4), id=0x8ad0da162593505e):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Sandbox_FileParams_Builder"
@@ -121,7 +167,7 @@ class Sandbox_TimerResults(_rt.StructReader, size=(1, 0), id=0xa974abc6c27e295b)
 class Sandbox_TimerResults_Builder(Sandbox_TimerResults, _rt.StructBuilder): __slots__ = ()
 class Sandbox_TimerResults_Promise(_rt.PendingCall[Sandbox_TimerResults]): __slots__ = ()
 
-class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
+class Sandbox(Ports, id=0xadb445bc97ae2831):
     """Gives all authority of the sandbox's subprocesses. Only `Executor.spawn` returns it."""
     __slots__ = ()
     FileParams: _rt.TypeAlias = "Sandbox_FileParams"
@@ -157,7 +203,7 @@ class Sandbox(_rt.Client, id=0xadb445bc97ae2831):
         elapsed time (`host/run_clock.py`). A client times its steps with it. Since 0.4.0.
         """
         ...
-class Sandbox_Server(_rt.Server, client=Sandbox):
+class Sandbox_Server(Ports_Server, client=Sandbox):
     __slots__ = ()
     @_rt.abstractmethod
     async def file(
@@ -305,8 +351,19 @@ if _rt.TYPE_CHECKING:
     from . import process_capnp
 else:
     process_capnp = _rt.schema_module(globals(), 'process.capnp', 'process_capnp', 0x9a51e53177277763)
+if _rt.TYPE_CHECKING:
+    from . import tcp_capnp
+else:
+    tcp_capnp = _rt.schema_module(globals(), 'tcp.capnp', 'tcp_capnp', 0xcf76814528eb8389)
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
+    Ports_ConnectParams_Fields = _rt.TypedDict("Ports_ConnectParams_Fields", {
+        "port": "int", "request": "_rt.Bytes | None", "is_visitor": "bool",
+    }, total=False)
+    Ports_ConnectResults_Fields = _rt.TypedDict("Ports_ConnectResults_Fields", {
+        "connection": "tcp_capnp.Connection | tcp_capnp.Connection_Server | None", "errno": "int",
+        "reply": "_rt.Bytes",
+    }, total=False)
     Sandbox_FileParams_Fields = _rt.TypedDict("Sandbox_FileParams_Fields", {
         "operation": "str | None", "path": "_rt.Bytes | None", "offset": "int", "content": "_rt.Bytes | None",
         "target": "_rt.Bytes | None",

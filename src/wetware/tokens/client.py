@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, NotRequired, TypedDict, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, NotRequired, TypedDict, cast
 
 from wetware.capnp.client import Client, hook_of
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.runtime import Server
 from wetware.cluster.keys.key_file import ephemeral_key
+from wetware.errors import RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.schema.host_object_capnp import HostObject
+from wetware.schema.sandbox_capnp import Ports
 from wetware.tokens import ADMIN_GRANT
 from wetware.tokens.credentials import Credential, TokenRecord
-from wetware.tokens.errors import InvalidTokenError
+from wetware.tokens.errors import InvalidTokenError, NotPermittedError
 from wetware.tokens.methods import call_method
 
 if TYPE_CHECKING:
@@ -22,6 +25,12 @@ if TYPE_CHECKING:
     from wetware.tokens.template_users import TemplateUser
 
 __all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient"]
+
+_INVALID: Final = "the token is unknown or revoked, or its account is denied: ask the operator for a new one"
+_PRIVATE: Final = (
+    "there is no public sandbox with this id: send its traffic token as E2b-Traffic-Access-Token, "
+    "or see docs/guides/previews.md"
+)
 
 
 class RunOutcome(TypedDict):
@@ -77,7 +86,10 @@ class TokenClient:
         account: the peer id of its account.
         token: the public id of its token.
         sandboxes: the account's sandboxes.
+        ports: for a visitor, who has no `sandboxes`, the ports of one sandbox.
     """
+
+    ports: Ports
 
     def __init__(self, account: str, token: str, methods: Client, sandboxes: Client) -> None:
         self.account = account
@@ -87,13 +99,25 @@ class TokenClient:
 
     @classmethod
     async def open(cls, gateway: Gateway, credential: Credential) -> TokenClient:
-        """Exchange a credential for its session. Raises `InvalidTokenError`."""
+        """Exchange a credential for its session. Raises `InvalidTokenError` or `NotPermittedError`."""
+        if credential.is_for_ports:
+            return await cls._visit(gateway, credential)
         answer = await gateway.open(credential=credential.text)
         if not answer.account:
-            raise InvalidTokenError(
-                "the token is unknown or revoked, or its account is denied: ask the operator for a new one"
-            )
+            raise InvalidTokenError(_INVALID)
         return cls(answer.account, credential.token, answer.methods, answer.sandboxes)
+
+    @classmethod
+    async def _visit(cls, gateway: Gateway, credential: Credential) -> TokenClient:
+        try:
+            answer = await gateway.visit(credential=credential.text, sandbox=credential.sandbox)
+        except UnimplementedError:
+            raise RemoteError("the node cannot connect to ports: upgrade it to 0.4.0") from None
+        if not answer.account:
+            raise NotPermittedError(_PRIVATE) if credential.is_public else InvalidTokenError(_INVALID)
+        session = cls(answer.account, credential.token, answer.methods, Client(None))
+        session.ports = Ports(hook_of(answer.ports))
+        return session
 
     async def call(self, method: str, /, **arguments: object) -> object:
         """Call a method of `TokenSession` on the node. Cancelling the call cancels the method."""

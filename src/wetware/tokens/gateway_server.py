@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.cluster.keys.identity import PeerId
-    from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
+    from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields, Gateway_VisitResults_Fields
     from wetware.tokens.service import TokenService
 
 __all__ = ["GatewayServer"]
@@ -27,6 +27,9 @@ class GatewayServer(Gateway_Server):
 
     async def open(self, *, credential: str, context: object) -> Gateway_OpenResults_Fields:
         return await self._service().open(self._account, credential)
+
+    async def visit(self, *, credential: str, sandbox: str, context: object) -> Gateway_VisitResults_Fields:
+        return await self._service().visit(self._account, credential, sandbox)
 
     async def report(
         self, *, url: str, requests: int, refused: int, failed: int, active: int, context: object

@@ -44,12 +44,12 @@ class Registry:
         self._templates: dict[str, tuple[float, Template]] = {}
         self._built_in = BUILT_IN_TEMPLATE
 
-    async def allow_installing(self, installable: Sequence[str]) -> list[str]:
-        """Set `installable` in the built-in templates of this node, and name those that are replaced.
+    async def set_built_in(self, key: str, value: object) -> list[str]:
+        """Set a key in the built-in templates of this node, and name those that are replaced.
 
         Raises `LocalError` if it is invalid.
         """
-        Template.parse(table := {**BUILT_IN_TEMPLATE, "installable": [*installable]})
+        Template.parse(table := {**self._built_in, key: value})
         self._built_in = table
         self._templates.clear()
         return [

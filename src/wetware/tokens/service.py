@@ -7,6 +7,8 @@ Invariants:
 3. A node that cannot read the store ends all sessions, because it could be missing a revocation. So a session
    outlives its token by at most `MAX_UNCONFIRMED_SECONDS` in which the node ran.
 4. After a stall, the node reads the store again before it decides. New calls wait for that read.
+5. A visitor's session has only the ports of one sandbox. Without a token, it ends likewise once the sandbox's
+   template no longer allows public ports.
 
 Tests: `tests/tokens/`.
 """
@@ -43,7 +45,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.kept.extension import KeptExtension
     from wetware.kv.cluster_store import ClusterStore
-    from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields
+    from wetware.schema.gateway_capnp import Gateway_OpenResults_Fields, Gateway_VisitResults_Fields
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.server import NodeBlobs
     from wetware.tokens.methods import Methods
@@ -60,11 +62,15 @@ _UNCONFIRMED: Final = "the node cannot reach the store to check the token: retry
 
 
 class _Use(NamedTuple):
-    """The use of a token through the gateways of one account. An embedded gateway has no account."""
+    """The use of a token through the gateways of one account. An embedded gateway has no account.
+
+    For the visitors of public sandboxes, `token` is empty, and `template` is that of their sandboxes.
+    """
 
     gateway: PeerId | None
     token: str
     account: PeerId
+    template: str = ""
 
 
 class TokenService:
@@ -121,14 +127,10 @@ class TokenService:
     async def open(self, gateway: PeerId | None, text: str) -> Gateway_OpenResults_Fields:
         """Return the session of a credential, or no fields if it is invalid."""
         credential = Credential.parse(text)
-        confirmed, found = await self._find_token(credential.token)
-        if self._is_closed:
-            raise NodeStoppingError
-        if not found or not credential.matches(found[0]):
+        confirmed, use = await self._check_token(gateway, credential)
+        if use is None or credential.is_for_ports:
             return {}
-        account = PeerId.parse(found[0].account)
-        if self._policy.grant_of(account) is None:
-            return {}
+        account = use.account
         methods: Methods = {"ended": wait_until_revoked}
         if not credential.sandbox:
             node = partial(self._session_of, account)
@@ -140,16 +142,61 @@ class TokenService:
                 **work.methods(),
                 **agent.methods(),
             }
-        use = _Use(gateway, credential.token, account)
-        membrane = self._membranes.setdefault(use, Membrane(self._hold_if_unconfirmed))
-        if self._watching is None or self._watching.done():
-            self._confirmed = confirmed
-            self._watching = asyncio.create_task(self._watch(), name="tokens")
+        membrane = self._membrane_of(use, confirmed)
         return {
             "account": str(account),
             "methods": membrane.wrap(MethodServer(lambda: methods)),
             "sandboxes": membrane.wrap(self._sandboxes(account, credential.sandbox)),
         }
+
+    async def visit(self, gateway: PeerId | None, text: str, sandbox: str) -> Gateway_VisitResults_Fields:
+        """Return a visitor's session, or no fields if the credential does not open this sandbox."""
+        if not text:
+            confirmed, use = await self._check_public(gateway, sandbox)
+        elif sandbox and (credential := Credential.parse(text)).sandbox == sandbox:
+            confirmed, use = await self._check_token(gateway, credential)
+        else:
+            return {}
+        if use is None:
+            return {}
+        membrane = self._membrane_of(use, confirmed)
+        return {
+            "account": str(use.account),
+            "methods": membrane.wrap(MethodServer(lambda: {"ended": wait_until_revoked})),
+            "ports": membrane.wrap(self._kept.ports_for_visitors(use.account, sandbox)),
+        }
+
+    async def _check_token(self, gateway: PeerId | None, credential: Credential) -> tuple[float, _Use | None]:
+        """Return when the check began, and the credential's use if it is valid."""
+        confirmed, found = await self._find_token(credential.token)
+        if not found or not credential.matches(found[0]):
+            return confirmed, self._if_admitted(None)
+        return confirmed, self._if_admitted(_Use(gateway, credential.token, PeerId.parse(found[0].account)))
+
+    async def _check_public(self, gateway: PeerId | None, sandbox: str) -> tuple[float, _Use | None]:
+        """Like `_check_token`, for a visitor without one."""
+        found = await self._kept.keeper().index.find_public(sandbox)
+        use = found and _Use(gateway, "", PeerId.parse(found[0]), found[1])
+        return time.monotonic(), self._if_admitted(use if use and await self._is_public(use) else None)
+
+    def _if_admitted(self, use: _Use | None) -> _Use | None:
+        if self._is_closed:
+            raise NodeStoppingError
+        return None if use is None or self._policy.grant_of(use.account) is None else use
+
+    async def _is_public(self, use: _Use) -> bool:
+        try:
+            template = await self.registry.template(str(use.account), use.template)
+        except LocalError:  # it is removed, no longer permitted, or unreadable
+            return False
+        return bool(template.sandbox_spec.get("public_ports"))
+
+    def _membrane_of(self, use: _Use, confirmed: float) -> Membrane:
+        membrane = self._membranes.setdefault(use, Membrane(self._hold_if_unconfirmed))
+        if self._watching is None or self._watching.done():
+            self._confirmed = confirmed
+            self._watching = asyncio.create_task(self._watch(), name="tokens")
+        return membrane
 
     async def _find_token(self, token: str) -> tuple[float, list[TokenRecord]]:
         """Return when the read began, and the token's record if it has one."""
@@ -213,9 +260,11 @@ class TokenService:
             asyncio.get_running_loop().call_soon(self._release_calls)
 
     async def _end_stale_sessions(self) -> None:
-        tokens = {use.token for use in self._membranes}
+        tokens = {use.token for use in self._membranes if use.token}
         revoked = tokens - {record.id for record in await self.registry.find_tokens(list(tokens))}
         self._end_revoked(revoked)
+        private = {use for use in list(self._membranes) if not use.token and not await self._is_public(use)}
+        self._end(private.__contains__, "the sandbox's ports are no longer public", "token-revoked")
         unused = {use for use, each in self._membranes.items() if not each.size and not each.under_way}
         self._end(unused.__contains__, "the session was released")
 

@@ -51,7 +51,7 @@ _JOB_KEYS: Final = (
     *("network", "dirs", "capabilities", "secrets", "secret_headers"),
 )
 _ANY_INSTALLABLE: Final = "installable", ANY_PACKAGE
-TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle", "where")
+TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle", "where", "public_ports")
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +106,10 @@ class Template:
             sandbox["where"] = stored_conditions(_strings(given, "where"))
         if "idle" in given:
             sandbox["idle"] = to_seconds("idle", given["idle"])
+        if not isinstance(is_public := given.get("public_ports", False), bool):
+            raise LocalError(f"invalid public_ports {is_public!r:.60}: use true or false")
+        if "public_ports" in given:
+            sandbox["public_ports"] = is_public
         given_limits = Limits.of(cast("Mapping[str, object] | None", given.get("limits")))
         return cls(accounts, sandbox, {**spec, "limits": single_run.stored()}, given_limits)
 
@@ -140,6 +144,8 @@ class Template:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
+        if "public_ports" in self.sandbox_spec:
+            return Version(0, 4)
         return Version(0, 3) if "where" in self.sandbox_spec else version_for_spec(self.run_spec)
 
     def permits(self, account: str, policy: Policy) -> bool:

@@ -6,6 +6,8 @@ import stat
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeAlias
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
@@ -13,6 +15,7 @@ __all__ = [
     "CHUNK_BYTES",
     "MAX_REPLACEMENT_BYTES",
     "PAGE_ENTRIES",
+    "PORT_PART_BYTES",
     "CommandRequest",
     "FileInfo",
     "FileOperation",
@@ -30,6 +33,8 @@ MAX_REPLACEMENT_BYTES: Final = 1 << 30
 """The maximum that "replace" copies. Nothing can interrupt it, and a sparse file costs its owner nothing."""
 PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
+PORT_PART_BYTES: Final = 64 << 10
+"""The bytes that a connection to a port moves at once."""
 
 FileOperation: TypeAlias = Literal[
     "read",
@@ -142,3 +147,9 @@ class SandboxAccess(Protocol):
         self, request: CommandRequest, stdin: Input, stdout: Output, stderr: Output
     ) -> StartedCommand:
         """Start a command. Raises `OSError`. Each stream is closed once no process has it open."""
+
+    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+        """Join two streams to a port of its loopback, and write `request` first. Raises `OSError`.
+
+        Returns the function that ends the connection.
+        """

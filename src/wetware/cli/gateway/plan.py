@@ -71,6 +71,7 @@ class Plan:
         node: the options of the embedded nodes.
         network: their `network_options`.
         installable: what their built-in templates may install.
+        public_ports: whether those templates allow public ports.
         with_token: whether to replace the token `startup`.
         with_metrics: whether metrics are served.
     """
@@ -84,6 +85,7 @@ class Plan:
     with_token: bool
     with_metrics: bool
     installable: tuple[str, ...] = ()
+    public_ports: bool = False
 
     def divided_settings(self) -> Settings:
         """Return the settings of each process."""
@@ -170,12 +172,12 @@ class Plan:
                         )
                     watch = setup.policy_file.watch(member.use_policy, lambda _, words, **_facts: note(words))
                     tasks.callback(asyncio.create_task(watch, name="policy file").cancel)
-                if self.installable:
-                    registry = node.features.tokens.service().registry
-                    if (stored := await registry.allow_installing(self.installable)) and number == 1:
+                registry = node.features.tokens.service().registry
+                for key, value in ("installable", [*self.installable]), ("public_ports", self.public_ports):
+                    if value and (stored := await registry.set_built_in(key, value)) and number == 1:
                         note(
-                            f"--installable does not apply to {', '.join(stored)}, which a stored template "
-                            "replaces: add `installable` to that, or use `ww template rm`"
+                            f"--{key.replace('_', '-')} does not apply to {', '.join(stored)}, which a "
+                            f"stored template replaces: add `{key}` to that, or use `ww template rm`"
                         )
                 admin, token = TokenAdmin(node.features.tokens.admin()), ""
                 if self.with_token and number == 1:

@@ -36,6 +36,7 @@ class _Commands(LazyGroup):
         "create": (f"{__name__}_use", "create", "Start a kept sandbox."),
         "exec": (f"{__name__}_use", "exec_", "Run a command in a kept sandbox."),
         "cp": (f"{__name__}_use", "cp", "Copy files into or out of a kept sandbox."),
+        "forward": (f"{__name__}_use", "forward", "Reach a port of a kept sandbox."),
         "ls": (__name__, "ls", "List kept sandboxes."),
         "show": (__name__, "show", "Describe a kept sandbox."),
         "rm": (__name__, "rm", "Delete kept sandboxes."),

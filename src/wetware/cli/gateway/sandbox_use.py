@@ -1,4 +1,4 @@
-"""`ww sandbox create`, `exec` and `cp`."""
+"""`ww sandbox create`, `exec`, `cp` and `forward`."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.kept.client import KeptSandbox
     from wetware.sandbox.commands import Command
 
-__all__ = ["cp", "create", "exec_"]
+__all__ = ["cp", "create", "exec_", "forward"]
 
 T = TypeVar("T")
 _Variables = tuple[dict[str, str], ...]
@@ -86,16 +86,23 @@ def create(
     return Report(Text(info.id), {name: value for name, value in vars(info).items() if name != "losses"})
 
 
-async def _open(health: ClusterHealth, sandbox: str) -> KeptSandbox:
-    """Wake a sandbox, and report a loss of its state. Only its owner's command confirms that report."""
+async def _find(health: ClusterHealth, sandbox: str) -> tuple[KeptSandbox, bool]:
+    """Return a sandbox without waking it, and whether it belongs to the caller."""
     from wetware.admin.sandboxes import find_sandbox, sandboxes_of
-    from wetware.kept.client import RelayedSandbox
 
     row = None
     with contextlib.suppress(RemoteError):  # an account may use sandboxes without the right to monitor them
         row = await find_sandbox(health, sandbox)
     is_own = row is None or row["account"] == health.account
     box = (await sandboxes_of(health, str(row["account"]) if row else health.account))[sandbox]
+    return box, is_own
+
+
+async def _open(health: ClusterHealth, sandbox: str) -> KeptSandbox:
+    """Wake a sandbox, and report a loss of its state. Only its owner's command confirms that report."""
+    from wetware.kept.client import RelayedSandbox
+
+    box, is_own = await _find(health, sandbox)
     box = box if is_own else RelayedSandbox(box)
     try:
         await box.files.stat("/")
@@ -111,14 +118,17 @@ async def _open(health: ClusterHealth, sandbox: str) -> KeptSandbox:
     return box
 
 
-def _use(sandbox: str, options: ClientOptions, work: Callable[[KeptSandbox], Awaitable[T]]) -> T:
+def _use(
+    sandbox: str, options: ClientOptions, work: Callable[[KeptSandbox], Awaitable[T]], *, wake: bool = True
+) -> T:
     from wetware.admin.health import ClusterHealth
     from wetware.cli.fleet_connection import fleet
 
     async def send(interrupts: Interrupts) -> T:
         interrupts.exit_timeout = options["timeout"]  # a command outlives a client that has not killed it
         async with fleet(**prefer_embedded_node(options)) as cluster:
-            return await work(await _open(ClusterHealth(cluster), sandbox))
+            health = ClusterHealth(cluster)
+            return await work(await _open(health, sandbox) if wake else (await _find(health, sandbox))[0])
 
     try:
         return asyncio.run(interruptible(send))
@@ -216,6 +226,34 @@ def exec_(
     if not stdin and (hint := unused_input_hint(was_wanted=False)):
         note(hint)
     return _Exited(code)
+
+
+@click.command(epilog="Example: ww sandbox forward 20a08c5f219d6d2690c0 8000")
+@click.argument("sandbox_id", metavar="ID")
+@click.argument("port", type=click.IntRange(1, 65535))
+@click.option("--local", type=click.IntRange(1, 65535), help="The local port; by default any free one.")
+@client_options
+def forward(
+    *, sandbox_id: str, port: int, local: int | None, **options: Unpack[ClientOptions]
+) -> SilentResult:
+    """Make PORT of a kept sandbox reachable on 127.0.0.1, until Ctrl-C or the sandbox's end.
+
+    Print the local address. Every user of this machine can connect to it. The sandbox is not woken.
+    """
+    from wetware.sandbox.ports import Forwards
+
+    async def run(box: KeptSandbox) -> None:
+        forwards = Forwards(box._ports, note)  # noqa: SLF001 - not public
+        try:
+            await box.info()
+            click.echo(f"http://127.0.0.1:{await forwards.add(port, local or 0)}")
+            await box._wait_until_deleted()  # noqa: SLF001 - not public
+        finally:
+            await forwards.close()
+
+    _use(sandbox_id, options, run, wake=False)
+    note("the sandbox has ended")
+    return SilentResult()
 
 
 def _split_place(text: str) -> tuple[str, str]:

@@ -87,6 +87,9 @@ class _ProcessCountType(TextParamType):
     metavar="PACKAGE",
     help="A package that pip may add in the built-in templates, or * for any. Repeatable.",
 )
+@click.option(
+    "--public-ports", is_flag=True, help="Serve the ports of the built-in templates without a token."
+)
 @click.option("--no-token", is_flag=True, help="Do not create or replace the embedded node's token.")
 @click.option("--tls-cert", type=_FILE, help="The certificate chain, as a PEM file.")
 @click.option("--tls-key", type=_FILE, help="The certificate's private key, as a PEM file.")
@@ -118,6 +121,7 @@ def gateway(
     cluster: bool,
     data: Path | None,
     installable: tuple[str, ...],
+    public_ports: bool,
     no_token: bool,
     processes: int,
     metrics: str | None,
@@ -159,6 +163,7 @@ def gateway(
             "with `ww template set default FILE`"
         )
     else:
+        _refuse(["public_ports"], "is for the embedded node: in a cluster, set `public_ports` in a template")
         _refuse(["data", *asdict(node), *network], "is for the embedded node: give it to `ww start`")
     plan = Plan(
         settings=Settings(**{name: value for name, value in options.items() if value is not None}),
@@ -170,6 +175,7 @@ def gateway(
         with_token=not no_token,
         with_metrics=metrics is not None,
         installable=installable,
+        public_ports=public_ports,
     )
     asyncio.run(_serve(plan, metrics))
     return SilentResult()

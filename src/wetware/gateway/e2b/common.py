@@ -16,6 +16,7 @@ from starlette.responses import Response
 from wetware.errors import WetwareError
 from wetware.gateway.caller import caller_of
 from wetware.gateway.errors import HttpError
+from wetware.gateway.headers import OWN_PORTS
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import NoSandboxError, StateLostError
 from wetware.tokens.templates import E2B_HOME
@@ -51,8 +52,6 @@ HOME: Final = E2B_HOME
 KEEP_ALIVE_SECONDS: Final = 25.0
 """How often a stream sends an empty event. Proxies close a silent connection, which would cancel its run."""
 CAMEL_CASE: Final = ConfigDict(alias_generator=to_camel)
-_PORTS: Final = (0, 49983, 49999)
-"""None given, that of files and commands, and that of code."""
 _USERS: Final = ("", "user", "root")
 _LAST_SECOND: Final = 253402300799
 """The end of the year 9999, beyond which clients cannot parse a time."""
@@ -94,8 +93,8 @@ def absolute(path: str) -> str:
 def addressed(request: Request) -> Iterator[KeptSandbox]:
     """Yield the sandbox to which a request is addressed, and report its absence as E2B's clients expect."""
     caller = caller_of(request)
-    if caller.port not in _PORTS:
-        raise unsupported(f"connecting to port {caller.port} of a sandbox")
+    if caller.port not in OWN_PORTS:
+        raise unsupported(f"port {caller.port} without the host name PORT-ID.DOMAIN")
     if (user := _user(request)) not in _USERS:
         raise unsupported(f"the user {user!r:.40}")
     try:

@@ -144,10 +144,13 @@ def _describe(info: SandboxInfo) -> dict[str, object]:
 
 def _with_access(request: Request, info: SandboxInfo) -> dict[str, object]:
     caller = caller_of(request)
-    token = caller.access_token(info.id)
+    tokens = {
+        "envdAccessToken": caller.access_token(info.id),
+        "trafficAccessToken": caller.credential.traffic_token(info.id),
+    }
     # Without a domain, a client would build the addresses of ports from its vendor's.
     domain = caller.settings.domain or f"localhost:{request.scope['server'][1]}"
-    return {**_describe(info), "envdAccessToken": token, "trafficAccessToken": token, "domain": domain}
+    return {**_describe(info), **tokens, "domain": domain}
 
 
 def _allows_internet(given: _NewSandbox) -> bool:
@@ -158,6 +161,11 @@ def _allows_internet(given: _NewSandbox) -> bool:
         if not is_known and value not in (None, {}, []):
             raise unsupported(f"a template grants the network; the option {name!r:.40} with this value")
     return given.internet is not False and not network.get("denyOut")
+
+
+def _accepts_public_traffic(given: _NewSandbox) -> bool:
+    value = (given.network or {}).get("allowPublicTraffic")
+    return value is None or value is True
 
 
 @router.post("/sandboxes")
@@ -180,6 +188,7 @@ async def _create(request: Request) -> Response:
         env={name: value for name, value in (given.env_vars or {}).items() if name != "PWD"},
         default_env={"HOME": HOME, "PWD": HOME, "USER": "user"},
         internet=_allows_internet(given),
+        public=_accepts_public_traffic(given),
         metadata=given.metadata,
         timeout=given.timeout,
         on_timeout="pause" if given.auto_pause else "kill",

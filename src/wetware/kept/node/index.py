@@ -60,6 +60,7 @@ class SandboxIndex:
         self._timers: dict[Address, asyncio.TimerHandle] = {}
         self._loaded, self._advanced = asyncio.Event(), asyncio.Event()
         self._revision = 0
+        self._public: dict[str, tuple[str, str]] = {}  # the account and the template, by id
         self._positions: dict[Address, str] = {}
         self._by_age: defaultdict[str, list[str]] = defaultdict(list)  # sorted positions, by account
 
@@ -134,6 +135,11 @@ class SandboxIndex:
         end = bisect.bisect_left(positions, after) if after else len(positions)
         return positions[max(end - count, 0) : end][::-1]
 
+    async def find_public(self, sandbox: str) -> tuple[str, str] | None:
+        """Return the account and the template of a public sandbox. A stranger's guess costs no read."""
+        await self._reach()
+        return self._public.get(sandbox)
+
     def _apply_state(self, key: str, cid: bytes | None, version: int) -> None:
         known, former = self._states.get(key, (0, b""))
         if version <= known:  # the watch starts before the listing, which can have a later save
@@ -162,6 +168,8 @@ class SandboxIndex:
             if not address.id.startswith(NAMED_MARK):
                 self._positions[address] = position_of(record.created, address.id)
                 bisect.insort(self._by_age[address.account], self._positions[address])
+            if record.public:
+                self._public[address.id] = address.account, record.template_name
             if not entry.is_damaged:  # each use of that sandbox reports it
                 self._timeouts.observe(address, record.expires)
                 if record.expires:
@@ -171,6 +179,8 @@ class SandboxIndex:
         if (size := self._sizes.pop(address, None)) is not None:
             self.counts[address.account] -= 1
             self._bytes[address.account] -= size
+        if self._public.get(address.id, ("",))[0] == address.account:
+            del self._public[address.id]
         if position := self._positions.pop(address, ""):
             positions = self._by_age[address.account]
             del positions[bisect.bisect_left(positions, position)]

@@ -49,7 +49,7 @@ __all__ = ["Launcher", "Terms"]
 DEFAULT_IDLE_SECONDS: Final = 30.0
 _OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 """What a template may have beyond the arguments of a job, because only an operator can write it."""
-_OWN_ARGUMENTS: Final = frozenset({*_OPERATOR_ARGUMENTS, "idle", "has_deadline", "where"})
+_OWN_ARGUMENTS: Final = frozenset({*_OPERATOR_ARGUMENTS, "idle", "has_deadline", "where", "public_ports"})
 _OFFLINE_ARGUMENTS: Final = frozenset(
     {
         "packages",
@@ -188,6 +188,12 @@ class Launcher:
         except RefusedError as error:
             raise error.with_code(UNSUITABLE_NODE) from None
 
+    async def may_publish(self, account: str, record: Record, key: str) -> bool:
+        """Return whether a new sandbox or fork gets public ports. Others could guess the id from a `key`."""
+        if key or not (record.public and record.internet):
+            return False
+        return bool((await self._templates(account, record.template_name)).get("public_ports"))
+
     async def bind(self, account: str, record: Record) -> Record:
         """Return the record with which a sandbox can start here. Raises like `VolumeBindings.bind`."""
         stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
@@ -214,6 +220,7 @@ class Launcher:
         stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
         self._check_accepts(account, stored)
         stored.pop("where", None)
+        stored.pop("public_ports", None)
         idle = to_seconds("idle", stored.pop("idle", DEFAULT_IDLE_SECONDS))
         has_deadline = bool(stored.pop("has_deadline", False))
         own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}

@@ -75,7 +75,7 @@ class Keeper:
         gate: RunGate,
     ) -> None:
         self.gate, gate.memory.reclaimer = gate, self
-        self.ledger, self.launcher, self._reach = ledger, launcher, reach
+        self.ledger, self.launcher, self.reach = ledger, launcher, reach
         self.awake: dict[Address, AwakeSandbox] = {}
         self.index = SandboxIndex(ledger.store, ledger.timeouts, self._check_claims)
         self.stranded = StrandedFiles(ledger)
@@ -155,7 +155,7 @@ class Keeper:
                     return
             try:
                 async with asyncio.timeout(_REACH_SECONDS):
-                    elsewhere = await self._reach(entry.holder, address, known)
+                    elsewhere = await self.reach(entry.holder, address, known)
             except (BrokenError, ClosedError, TimeoutError) as error:
                 self.gate.check_open()
                 if getattr(error, "error_code", "") == NodeStoppingError.error_code:

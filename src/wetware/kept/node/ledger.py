@@ -184,7 +184,7 @@ class Record(SandboxOptions):
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return Version(0, 4) if self.bars_older_nodes else None
+        return Version(0, 4) if self.bars_older_nodes or self.public else None
 
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}

@@ -28,6 +28,7 @@ from wetware.kept.node.commands import (
     describe_command,
 )
 from wetware.kept.node.ledger import Address, Entry, Record
+from wetware.kept.node.ports import connect_to_port
 from wetware.kept.node.stranded import READ_OPERATIONS, waking
 from wetware.kept.placement import CANNOT_WAKE
 from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
@@ -191,6 +192,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             else:
                 return {"info": (await found.fork(key=key, force=force)).info}
             record = replace(record, created=time.time(), running=False, paused=False)
+            record = replace(record, public=await keeper.launcher.may_publish(account, record, key))
             with waking() if isinstance(found, Entry) else contextlib.nullcontext():
                 return {"info": (await keeper.create(address, record, start)).info().encode()}
 
@@ -400,6 +402,11 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 if isinstance(found, Entry)
                 else {"command": self._relayed((await found.attach(pid=pid)).command)}
             )
+
+    async def connect(
+        self, *, port: int, request: memoryview, is_visitor: bool, context: object
+    ) -> sandbox_capnp.Ports_ConnectResults_Fields:
+        return await connect_to_port(self._access, self._address, port, request, is_visitor=is_visitor)
 
     def _relayed(self, command: sandbox_capnp.Command) -> RelayedCommand | None:
         return RelayedCommand(command, self._access.check) if command else None

@@ -33,6 +33,7 @@ class SandboxesServer(wire.Sandboxes_Server):
 
         keeper, account = self._access.keeper(manage=True), self._access.account
         record = Record(**vars(SandboxOptions.from_client(options)), created=time.time(), key=key, volumes={})
+        record = replace(record, public=await keeper.launcher.may_publish(account, record, key))
         entry = await keeper.create(Address(account, new_id(account, "create", key)), record)
         unapplied = sorted(name for name, _ in record.overrides.items() - entry.record.env.items())
         return {"info": replace(entry.info(), unapplied_env=unapplied).encode()}

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.step_runner import StepRunner
     from wetware.sandbox.traced_calls import TracedCalls
+    from wetware.schema.sandbox_capnp import Ports
 
 __all__ = ["RunningInterpreter"]
 
@@ -207,6 +208,11 @@ class RunningInterpreter:
         from wetware.sandbox.connection import Connection  # loads the RPC layer
 
         return Connection(self.steps.meter, self.steps.wait_for_exit)
+
+    @property
+    def ports(self) -> Ports | None:
+        """Reaches its ports, once it has started. Unlike `connect`, that does not renew its CPU time."""
+        return self._connection.sandbox if self.is_ready else None
 
     @asynccontextmanager
     async def connect(self) -> AsyncIterator[Connection]:

@@ -62,6 +62,10 @@ class ToWorker(IntEnum):
     REPLY = auto()  # the reply to a pid's `CALL`, as `guest.wit` specifies it
     INTERPRETER = auto()  # a `LateInterpreter`, or the text of a refusal
     INTERPRETER_PART = auto()  # its next chunk
+    CONNECT = (
+        auto()
+    )  # a port and the first bytes; `FILE_REPLY` has the errno, and the streams are a command's
+    DISCONNECT = auto()
 
 
 def decode_json(content: bytes) -> object:

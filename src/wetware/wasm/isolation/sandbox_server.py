@@ -19,9 +19,11 @@ import asyncio
 import contextlib
 import contextvars
 import itertools
+import os
 import pickle
 import struct
 import time
+from errno import ENOBUFS
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -70,6 +72,8 @@ __all__ = ["SandboxHost", "SandboxServer", "WorkerSubprocess"]
 
 MAX_UNREAD_BYTES: Final = 128 << 20
 MAX_OPEN_REQUESTS: Final = 16
+MAX_STREAMS: Final = 2048
+"""Beyond this, no port is connected, since a worker need not close the streams of ended connections."""
 KILL_GRACE_SECONDS: Final = 5.0
 """The CPU time that a worker may use before it confirms a kill."""
 _UNKILLABLE: Final = (
@@ -256,6 +260,29 @@ class SandboxServer:
             text, is_limit, limit = text.partition("\0")
             raise LimitError(text, limit=limit) if is_limit else LocalError(text)
         return command
+
+    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+        await self._slots.acquire()
+        if len(self._streams) >= MAX_STREAMS:
+            self._slots.release()
+            raise OSError(ENOBUFS, os.strerror(ENOBUFS))
+        number = next(self._numbers)
+        disconnect = partial(self._send, ToWorker.DISCONNECT, number, None)
+        if not self._is_closed:
+            self._streams[number] = NodeStream(number, self._send, source, None)
+            self._streams[number + 1] = NodeStream(number + 1, self._send, None, output)
+        try:
+            _, content = await self._ask(ToWorker.CONNECT, number, (port, request))
+            errno = decode_file_reply(content).errno
+        except asyncio.CancelledError:
+            disconnect()
+            raise
+        except (MessageError, struct.error) as error:
+            self._on_violation(error)
+            raise self._closed_error() from None
+        if errno:
+            raise OSError(errno, os.strerror(errno))
+        return disconnect
 
     async def _ask(self, kind: ToWorker, number: int, value: object) -> tuple[ToNode, bytes]:
         """Send a request that has a slot. Only the reply frees that, so cancelled requests cannot pile up."""

@@ -31,9 +31,10 @@ from wetware.wasm.isolation.node_network import NodeNetwork, SubprocessNetwork
 from wetware.wasm.isolation.sandbox_messages import ToNode, ToWorker, encode_file_reply
 from wetware.wasm.posix.core.signals import SIGKILL, shell_code
 from wetware.wasm.posix.file_requests import perform
+from wetware.wasm.posix.port_bridge import PortBridge
 from wetware.wasm.posix.sandbox import Sandbox, process_of
 from wetware.wasm.python.program import PythonProgram
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.sandbox_access import CHUNK_BYTES, FileReply
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
@@ -82,8 +83,9 @@ class WorkerSandbox:
         self._loads: deque[tuple[bytes, Callable[[Program | WetwareError], None]]] = deque()
         self._on_linked: Callable[[Runner | None, str], None] | None = None
         self._receiver: InterpreterReceiver | None = None
-        self._timers: dict[int | Fiber, tuple[int, Callable[[], None]]] = {}
+        self._timers: dict[int | Fiber, tuple[int, Callable[[], object]]] = {}
         self._streams: dict[int, WorkerStream] = {}
+        self._bridges: dict[int, PortBridge] = {}
         self._unsent = bytearray()
         self._received = MessageParser(max_bytes=1 << 32)
         self._has_asked = False
@@ -127,7 +129,7 @@ class WorkerSandbox:
         fiber.ending = fiber.ending or reason
         fiber.wake()
 
-    def set_timer(self, key: int | Fiber, deadline: int | None, callback: Callable[[], None]) -> None:
+    def set_timer(self, key: int | Fiber, deadline: int | None, callback: Callable[[], object]) -> None:
         if deadline is None:
             self._timers.pop(key, None)
         else:
@@ -275,10 +277,22 @@ class WorkerSandbox:
                 self._send(ToNode.FILE_REPLY, number, encode_file_reply(perform(self._sandbox.files, value)))
             case ToWorker.START:
                 self._start_command(number, value[0], merged=value[1])
+            case ToWorker.CONNECT:
+                self._connect(number, *value)
+            case ToWorker.DISCONNECT if number in self._bridges:
+                self._bridges.pop(number).close()
             case ToWorker.SIGNAL:
                 self._sandbox.signal_job(number, value)
             case ToWorker.INPUT | ToWorker.WRITTEN if number in self._streams:
                 self._streams[number].on_response(value)
+
+    def _connect(self, number: int, port: int, request: bytes) -> None:
+        source, output = streams = [WorkerStream(number + each, self._send) for each in range(2)]
+        self._streams.update(enumerate(streams, number))
+        bridge = PortBridge(source, output, partial(self.set_timer, -number, 0))  # other keys are pids
+        if not (code := bridge.connect(self._root, port, request)):
+            self._bridges[number] = bridge
+        self._send(ToNode.FILE_REPLY, number, encode_file_reply(FileReply(code)))
 
     def _on_admitted(self, pid: int, refusal: WetwareError | None) -> None:
         launch, program = self._launches.pop(pid)

@@ -138,7 +138,7 @@ class PipeInput:
         self._writers = 0  # those that have the turn or wait for it
         self._loop = asyncio.get_running_loop()
 
-    async def feed(self, content: bytes) -> None:
+    async def feed(self, content: bytes | memoryview) -> None:
         """See `InputWriter.write`."""
         self._writers += 1
         try:

@@ -36,6 +36,7 @@ class ResponseParser:
 
     Args:
         has_body: False for a response to HEAD, which has no body regardless of its headers.
+        may_upgrade: whether status 101 is a complete response.
 
     Attributes:
         status: the status code; 0 until the headers are complete.
@@ -44,13 +45,16 @@ class ResponseParser:
         size: the number of bytes in `pieces`.
         complete: whether the whole response has arrived.
         persistent: whether the connection can be reused after the response.
+        after_upgrade: the first bytes of the new protocol; None unless the server has switched to one.
     """
 
     __slots__ = (
         "_has_body",
+        "_may_upgrade",
         "_non_body_bytes",
         "_parser",
         "_until_close",
+        "after_upgrade",
         "complete",
         "headers",
         "persistent",
@@ -59,7 +63,7 @@ class ResponseParser:
         "status",
     )
 
-    def __init__(self, *, has_body: bool = True) -> None:
+    def __init__(self, *, has_body: bool = True, may_upgrade: bool = False) -> None:
         self._parser: httptools.HttpResponseParser | None = httptools.HttpResponseParser(self)
         # Leniency is safe here: this is the connection's only parser, so there is no response smuggling.
         self._parser.set_dangerous_leniencies(
@@ -68,6 +72,8 @@ class ResponseParser:
             lenient_spaces_after_chunk_size=True,
         )
         self._has_body = has_body
+        self._may_upgrade = may_upgrade
+        self.after_upgrade: bytes | None = None
         self._until_close = False
         self._non_body_bytes = 0
         self.status = 0
@@ -92,6 +98,8 @@ class ResponseParser:
             if not self.complete:
                 self.close()
                 raise ResponseSyntaxError(_describe_parse_error(problem)) from None
+            if self.status == 101 and isinstance(problem, httptools.HttpParserUpgrade):
+                self.after_upgrade = content[problem.args[0] :]
             self.persistent = False
         if self.complete:
             self.close()
@@ -138,7 +146,7 @@ class ResponseParser:
         parser = self._parser
         assert parser is not None, "it is calling"
         status = parser.get_status_code()
-        if self.complete or status < 200:
+        if self.complete or (status < 200 and not (status == 101 and self._may_upgrade)):
             return
         names = {name.lower(): value.lower() for name, value in self.headers}
         chunked = names.get(b"transfer-encoding", b"").endswith(b"chunked")
