@@ -149,7 +149,7 @@ groups:
       - alert: WetwareGatewayErrors
         expr: >-
           sum by (job, cluster) (rate(wetware_gateway_requests_total{outcome=~"failed|unavailable"}[5m]))
-          / sum by (job, cluster) (rate(wetware_gateway_requests_total{outcome!="denied"}[5m])) > 0.05
+          / sum by (job, cluster) (rate(wetware_gateway_requests_total{outcome!~"denied|visit"}[5m])) > 0.05
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -130,10 +130,13 @@ def probes(bob, ada):
         lambda: boxes.hold(name="other").session.save(state=bob.exec.saved(cid=ada.saved).state),
     )
     for interface, methods in {
-        "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach",
+        "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach connect",
         "Sandbox": "file start keep_files timer",
     }.items():
         add_unobtainable(interface, lambda: boxes.open(id=ada.sandbox).sandbox, methods)
+    add_unobtainable(
+        "Connection", lambda: boxes.open(id=ada.sandbox).sandbox.connect(port=80).connection, "pull write end"
+    )
 
     run, names, blobs, cid = bob.exec, bob.cap_store, bob.blobs, ada.cid
     add("Executor.ps", lambda r: [p.pid for p in r.procs] == [bob.pid], run.ps)
@@ -184,7 +187,7 @@ def probes(bob, ada):
             Sandbox
         ),
     ):
-        add_unobtainable("Sandbox", sandbox, "file start keep_files timer")
+        add_unobtainable("Sandbox", sandbox, "file start keep_files timer connect")
         add_unobtainable(
             "Command", lambda s=sandbox: s().start(argv=[b"python"]).command, "write read signal wait"
         )

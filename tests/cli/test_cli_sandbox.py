@@ -1,4 +1,4 @@
-"""`ww sandbox create`, `exec` and `cp`, against a node in another process."""
+"""`ww sandbox create`, `exec`, `cp` and `forward`, against a node in another process."""
 
 import asyncio
 import json
@@ -11,7 +11,9 @@ from functools import partial
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from http_client import get
 from node_fleet import Fleet, finish
+from port_servers import SCRIPTED
 
 from wetware import connect
 from wetware.base.private_paths import keep_private
@@ -225,3 +227,18 @@ def test_invalid_command_line_is_refused_before_connecting(words):
     from wetware.cli.app import run_command_line
 
     assert run_command_line(["sandbox", *words.split()]) == 2
+
+
+@SLOW
+def test_forward_prints_its_address_and_ends_with_the_sandbox(shared):
+    box = create(shared)
+    serving = shared.command("sandbox", "exec", box, "python", "-c", SCRIPTED)
+    assert serving.stdout.readline() == b"up\n"
+    forwarding = shared.command("sandbox", "forward", box, 8000)
+    url = forwarding.stdout.readline().decode().strip()
+    assert asyncio.run(get(url, "/page")).body.startswith(b"GET /page ")
+    shared.ww("sandbox", "rm", box, code=0)
+    code, _, errors = finish(forwarding)
+    assert (code, "the sandbox has ended" in errors) == (0, True)
+    finish(serving)
+    assert b"there is no sandbox" in shared.ww("sandbox", "forward", box, 8000).stderr

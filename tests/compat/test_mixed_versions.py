@@ -35,8 +35,10 @@ from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import WetwareError
 from wetware.kept.node import ledger
 from wetware.kv.internal_records import InternalRecords
-from wetware.tokens.client import TokenAdmin
-from wetware.tokens.credentials import TokenRecord
+from wetware.sandbox.ports import connect_port
+from wetware.schema.gateway_capnp import Gateway
+from wetware.tokens.client import TokenAdmin, TokenClient
+from wetware.tokens.credentials import Credential, TokenRecord
 from wetware.tokens.templates import Template
 from wetware.work.access import ClientAccess
 from wetware.work.core import records, replicas
@@ -309,6 +311,28 @@ await login()
             result = await node.run(source, capabilities=granted, cap_store=True)
     assert result.stdout == ""
     assert "its result has a handle, which needs wetware 0.4" in result.stderr
+
+
+async def test_previous_release_refuses_ports_and_keeps_templates_private(tmp_path):
+    new_env = environment(ROOT, tmp_path)
+    ww(new_env, "whoami", "--id")
+    old_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    with (
+        NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "node") as new,
+        NodeProcess(old_env, *LOOPBACK) as old,
+    ):
+        async with client_of(new, tmp_path) as client:
+            await until(client.nodes, lambda nodes: len(nodes) == 2)
+            with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
+                await TokenAdmin(await client.reached()).set_template(
+                    "default", {"accounts": "all", "public_ports": True}
+                )
+        async with client_of(old, tmp_path) as client:
+            node = await client.reached()
+            with pytest.raises(WetwareError, match=r"upgrade it to 0\.4"):
+                await connect_port(await node.sandboxes["0" * 20]._ports(), 80)
+            with pytest.raises(WetwareError, match=r"upgrade it to 0\.4"):
+                await TokenClient.open(node.capability("gateway", Gateway), Credential.of_stranger("0" * 20))
 
 
 async def test_worker_refuses_a_node_that_would_never_call_it(tmp_path):

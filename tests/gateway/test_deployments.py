@@ -13,6 +13,7 @@ import pytest
 from certificates import make_certificate
 from deployments import DEPLOY, NAMESPACE, ROOT, Machine, image_variables, manifest, private_site
 from etcd_server import ETCD, HAS_ETCD
+from port_servers import SCRIPTED
 from s3_servers import FakeS3, s3_environment
 
 pytestmark = pytest.mark.slow
@@ -158,6 +159,28 @@ async def test_unit_of_the_gateway_streams_uploads_and_refuses_behind_nginx(site
     for _ in range(3):
         assert (await http.post(file, content=content, headers={"x-api-key": "wrong"})).json()["code"] == 401
         assert (await http.post(f"{url}/execute", content=content)).json()["code"] == 413
+
+    start = (
+        f"import subprocess; subprocess.Popen(['python', '-c', {SCRIPTED!r}], stdout=-1).stdout.readline()"
+    )
+    await http.post(f"{url}/execute", json={"code": start})
+    traffic = (await http.get(f"{url}/sandboxes/{sandbox}", headers={"host": api})).json()[
+        "trafficAccessToken"
+    ]
+    page = {"host": f"8000-{sandbox}.sandboxes.example.com", "e2b-traffic-access-token": traffic}
+    seen = (await http.get(url, headers={**page, "x-forwarded-for": "forged"})).text
+    assert ("x-forwarded-proto: https" in seen, "forged" in seen, token in seen) == (True, False, False)
+    async with (
+        http.stream("GET", f"{url}/hold", headers=page) as response,
+        contextlib.aclosing(response.aiter_raw()) as parts,
+    ):
+        assert await anext(parts) == b"first"
+    upgrade = {**page, "connection": "upgrade", "upgrade": "websocket"}
+    async with http.stream("GET", f"{url}/socket", headers=upgrade) as response:
+        stream, seen = response.extensions["network_stream"], b""
+        await stream.write(b" again")
+        while seen != b"hello again":
+            seen += await stream.read(100) or pytest.fail(f"the WebSocket has ended after {seen}")
 
     code = "import time; print('first', flush=True); time.sleep(3000)"
     async with (

@@ -65,13 +65,14 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
 
 
 def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node(fleet):
-    with gateway_process(fleet.env, "--installable", "*"):
+    with gateway_process(fleet.env, "--installable", "*", "--public-ports"):
         fleet.ww("template", "set", "stored", "-", stdin=b'accounts = "all"', code=0)
         assert ask(fleet, "template", "ls")["templates"] == {
-            "default": {"accounts": "all", "installable": ["*"]},
+            "default": {"accounts": "all", "installable": ["*"], "public_ports": True},
             "stored": {"accounts": "all"},
         }
     assert b"for the embedded node" in fleet.ww("gateway", "--installable", "*", "--cluster", code=2).stderr
+    assert b"for the embedded node" in fleet.ww("gateway", "--public-ports", "--cluster", code=2).stderr
     assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=1).stderr
 
 

@@ -115,10 +115,14 @@ async def test_access_token_reaches_only_its_sandbox(gateway):
     access = Credential.parse(gateway.token).access_token("abc")
     async with gateway.client(access) as http:
         assert (await http.get("/probe")).json() == [gateway.account, "abc", 0, 0]
-        for headers in {"host": "80-abc.localhost"}, {"e2b-sandbox-id": "abc", "e2b-sandbox-port": "80"}:
-            assert (await http.get("/probe", headers=headers)).json()[1:3] == ["abc", 80]
+        for headers in (
+            {"host": "49983-abc.localhost"},
+            {"e2b-sandbox-id": "abc", "e2b-sandbox-port": "49983"},
+        ):
+            assert (await http.get("/probe", headers=headers)).json()[1:3] == ["abc", 49983]
         for headers in [
-            {"host": "80-xyz.localhost"},
+            {"host": "49983-xyz.localhost"},
+            {"host": "80-xyz.localhost", "e2b-traffic-access-token": access},
             {"e2b-sandbox-id": "xyz"},
             {"x-access-token": access.replace("_abc_", "_xyz_")},
         ]:

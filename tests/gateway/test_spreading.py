@@ -9,6 +9,7 @@ import httpx2
 import pytest
 from cluster_of_nodes import NodeFactory, all_see_all
 from gateways import running_gateway
+from port_servers import SCRIPTED
 from waiting import until
 
 from wetware import Node, Policy, connect
@@ -241,3 +242,19 @@ async def test_node_that_could_not_be_dialled_gets_work_again(world, monkeypatch
         True,
     )
     assert (await run_code(world.http, "print(1)", "placed"))["stdout"] == "1\n"
+
+
+async def test_ports_are_served_through_a_node_that_does_not_run_the_sandbox(world):
+    await world.admin.set_template("far", {**SHARED, "where": ["number=0"], "public_ports": True})
+    sandbox = await create(world.http, "far")
+    start = (
+        f"import subprocess; subprocess.Popen(['python', '-c', {SCRIPTED!r}], stdout=-1).stdout.readline()"
+    )
+    await execute(world.http, sandbox, start)
+    assert world.awake() == [1, 0]
+    host, body = {"host": f"8000-{sandbox}.localhost"}, b"HTTP/1.0 200 OK\r\n\r\n" + bytes(3 << 20)
+    await until(lambda: world.http.get("/", headers=host), lambda answer: answer.is_success)
+    assert (await world.http.post("/say", headers=host, content=body)).content == bytes(3 << 20)
+    assert (await world.http.post("/early", headers=host, content=body)).text == "no"
+    await world.http.post(f"/sandboxes/{sandbox}/pause")
+    assert "is paused" in (await world.http.get("/", headers=host)).text

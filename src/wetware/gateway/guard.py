@@ -69,7 +69,7 @@ class Guard:
 
     def __init__(self, api: ASGIApp, ports: ASGIApp, sessions: Sessions, settings: Settings) -> None:
         self.has_reported = True
-        self.outcomes = dict.fromkeys(("ok", "invalid", *_OUTCOMES.values()), 0)
+        self.outcomes = dict.fromkeys(("ok", "invalid", "visit", *_OUTCOMES.values()), 0)
         self.admission = Admission(settings)
         # Requests cannot be evicted like idle connections, so visitors must leave most of those to others.
         max_visits = min(settings.max_requests, -(-settings.max_connections // 4))
@@ -94,10 +94,8 @@ class Guard:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer an HTTP request."""
         exchange, began = Exchange(receive, send), time.monotonic()
-        timeout = self._settings.queue_timeout
-        queued_until = (
-            began + timeout if timeout and is_run_request(scope) and not self.is_page(scope) else 0.0
-        )
+        timeout, is_page = self._settings.queue_timeout, self.is_page(scope)
+        queued_until = began + timeout if timeout and is_run_request(scope) and not is_page else 0.0
         try:
             await self._handle(scope, exchange, queued_until)
             status = exchange.status
@@ -115,7 +113,8 @@ class Guard:
             # If a response has begun, the server closes the connection, so that it does not look complete.
             if not exchange.status:
                 await response(scope, receive, send)
-        self.outcomes[_OUTCOMES.get(status, "ok" if status < 400 else "invalid")] += 1
+        outcome = _OUTCOMES.get(status, "ok" if status < 400 else "invalid")
+        self.outcomes["visit" if is_page else outcome] += 1  # or an application could set off the alerts
         self._durations.observe(time.monotonic() - began)
 
     async def _handle(self, scope: Scope, exchange: Exchange, queued_until: float) -> None:

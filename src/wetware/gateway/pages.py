@@ -23,7 +23,7 @@ from wetware.gateway.connection import client_of
 from wetware.gateway.errors import HttpError, status_of
 from wetware.gateway.page_headers import UPGRADE, Headers, encode_head, inward_headers, outward_headers
 from wetware.kept.records import NoSandboxError
-from wetware.sandbox.ports import connect_port, receive_all, send_all
+from wetware.sandbox.ports import connect_port, receive_all, send_all, write_part
 from wetware.services.http.core.response_parser import ResponseParser, ResponseSyntaxError
 from wetware.wasm.sandbox_access import PORT_PART_BYTES
 
@@ -129,9 +129,9 @@ class _Visit:
 
     async def _upload(self, connection: Connection, head: bytes, body: bytes) -> None:
         with contextlib.suppress(WetwareError):  # `pull` reports it, unless a response has arrived
-            await connection.write(content=head)
+            await write_part(connection, head)
             for start in range(0, len(body), PORT_PART_BYTES):
-                await connection.write(content=body[start : start + PORT_PART_BYTES])
+                await write_part(connection, body[start : start + PORT_PART_BYTES])
                 self._note_progress()
 
     async def _respond(self, connection: Connection, parser: ResponseParser, part: bytes | None) -> None:

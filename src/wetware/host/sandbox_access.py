@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.host.subprocesses import sandbox_of, start_command
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.host.process import Process
+    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.sandbox_access import (
         CommandRequest,
@@ -34,6 +35,11 @@ class _SharedAccess:
     def __init__(self, process: Process) -> None:
         self._process = process
         self._one_thread = asyncio.Lock()
+
+    @property
+    def is_ending(self) -> bool:
+        root = cast("Fiber", self._process.fiber)
+        return root.ending is not None or (root.posix is not None and root.posix.sandbox.is_closed)
 
     async def file(self, request: FileRequest) -> FileReply:
         def charged() -> FileReply:

@@ -7,7 +7,7 @@ Invariants:
 2. Releasing a connection closes it and empties its buffers, whatever the sandbox does.
 3. Once the sandbox has ended, a read fails, so that a cut response does not look complete.
 
-Tests: `tests/agents/test_sandbox_forward.py`.
+Tests: `tests/api/test_sandbox_forward.py`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import asyncio
 import errno
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.schema.tcp_capnp import Connection_Server
 from wetware.services.tcp.capability import MAX_CHUNK_BYTES
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES
@@ -64,7 +64,7 @@ class PortConnections:
                 used=len(self._open) + 1,
                 allowed=allowed,
             )
-        connection = _Connection(check, self._open.discard)
+        connection = _Connection(self._access, check, self._open.discard)
         self._open.add(connection)
         try:
             if not self._buffers.fits():
@@ -113,10 +113,13 @@ class _Incoming(PipeOutput):
 class _Connection(Connection_Server):
     SERIAL_STREAMS = False  # or a blocked write holds back `pull`, and an echo deadlocks
 
-    def __init__(self, check: Callable[[], None], on_release: Callable[[_Connection], None]) -> None:
+    def __init__(
+        self, access: SandboxAccess, check: Callable[[], None], on_release: Callable[[_Connection], None]
+    ) -> None:
         self.outgoing = _Outgoing()
         self.incoming = _Incoming(PORT_PART_BYTES)
         self.disconnect: Callable[[], None] = lambda: None
+        self._access = access
         self._check = check
         self._on_release = on_release
         self._reading = asyncio.Lock()
@@ -125,6 +128,8 @@ class _Connection(Connection_Server):
         async with self._reading:
             content = await self.incoming.read(limit)
         self._check()
+        if not content and self._access.is_ending:
+            raise ClosedError("the sandbox has ended; create a new one")
         return content
 
     async def pull(self, *, limit: int, context: object) -> ByteSource_PullResults_Fields:

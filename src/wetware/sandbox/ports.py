@@ -11,18 +11,20 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.capnp.client import release
+from wetware.capnp.generated import Empty_Promise
 from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.capnp.rpc.membrane import methods
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.sandbox.connection import os_error
+from wetware.schema.tcp_capnp import Connection, Connection_WriteParams
 from wetware.wasm.sandbox_access import PORT_PART_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.schema.sandbox_capnp import Ports, Ports_ConnectResults
-    from wetware.schema.tcp_capnp import Connection
 
-__all__ = ["MAX_PORT", "Forwards", "PortLink", "connect_port", "receive_all", "send_all"]
+__all__ = ["Forwards", "PortLink", "connect_port", "receive_all", "send_all", "write_part"]
 
 MAX_PORT: Final = 65535
 _PROBLEMS: Final = {
@@ -30,6 +32,7 @@ _PROBLEMS: Final = {
     errno.EHOSTDOWN: "the sandbox is paused, which has ended its servers: resume it and start one on port {}",
     errno.ENOBUFS: "the sandbox has no memory or backlog for another connection to port {}: retry later",
 }
+(_WRITE_METHOD,) = methods(Connection, "write")
 _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)
 
 
@@ -57,11 +60,21 @@ async def connect_port(ports: Ports | None, port: int, request: bytes = b"") -> 
     raise os_error(number, problem=_PROBLEMS.get(number, "cannot connect to port {}").format(port))
 
 
+async def write_part(connection: Connection, part: bytes | memoryview) -> None:
+    """Write bytes, and wait until the sandbox's node has taken them.
+
+    Unlike a streaming call, this can be cancelled. Otherwise the writes to a server that never reads would
+    keep their connection, and many small ones would use up the calls that a link between nodes allows.
+    """
+    params = Connection_WriteParams.new(content=part)
+    await Empty_Promise(connection._send(*_WRITE_METHOD, params._m))  # noqa: SLF001 - see above
+
+
 async def send_all(read: Callable[[int], Awaitable[bytes]], connection: Connection) -> None:
     """Write what `read` returns until it ends, or the sandbox takes no more."""
     with contextlib.suppress(WetwareError):  # the sandbox may have responded early; else `pull` reports it
         while part := await read(PORT_PART_BYTES):
-            await connection.write(content=part)
+            await write_part(connection, part)
         await connection.end()
 
 

@@ -140,6 +140,10 @@ class StartedCommand(Protocol):
 class SandboxAccess(Protocol):
     """A sandbox, in this process or in a worker."""
 
+    @property
+    def is_ending(self) -> bool:
+        """Whether it has begun to end, which closes its connections before its process has exited."""
+
     async def file(self, request: FileRequest) -> FileReply:
         """Perform an operation with the rights of the sandbox's own programs."""
 

@@ -96,6 +96,11 @@ class AwakeSandbox:
         """Whether it takes no more requests."""
         return self.life.state is not State.AWAKE
 
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether its commands are being killed for a save, or have ended with it."""
+        return self._is_stopping or self.has_ended
+
     async def end(self) -> None:
         """End its process, without saving."""
         if not self.has_ended:

@@ -18,6 +18,7 @@ from wetware.errors import BrokenError
 from wetware.kept.node.ledger import Address
 from wetware.kept.records import NoSandboxError
 from wetware.sandbox.core.losses import Receipt
+from wetware.sandbox.ports import write_part
 from wetware.schema.sandbox_capnp import Ports_Server
 from wetware.schema.tcp_capnp import Connection_Server
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.kept.node.access import Access
+    from wetware.kept.node.awake import AwakeSandbox
     from wetware.schema.sandbox_capnp import Ports, Ports_ConnectResults_Fields
     from wetware.schema.tcp_capnp import ByteSource_PullResults_Fields, Connection
 
@@ -40,10 +42,12 @@ async def connect_to_port(
     keeper = access.keeper()
     entry = await keeper.ledger.get(address)
     box = keeper.awake.get(address)
+    if box is not None and box.place.guard.claim.token != entry.token:  # its claim has ended
+        box = None
     ports: Ports | None = None
     if entry.record.paused:
         return {"errno": errno.EHOSTDOWN}
-    if box is not None and box.place.guard.claim.token == entry.token:
+    if box is not None:
         ports = box.owner.running.ports if box.owner.is_running else None
     elif entry.holder not in ("", keeper.ledger.me) and not entry.record.name:
         try:
@@ -56,7 +60,7 @@ async def connect_to_port(
     access.check()  # the account may have been revoked meanwhile
     if reply.errno:
         return {"errno": reply.errno}
-    return {"connection": _RelayedConnection(reply.connection, access.check), "reply": reply.reply}
+    return {"connection": _RelayedConnection(reply.connection, access.check, box), "reply": reply.reply}
 
 
 class VisitorPorts(Ports_Server):
@@ -77,22 +81,25 @@ class VisitorPorts(Ports_Server):
 
 
 class _RelayedConnection(Connection_Server):
-    """A connection that ends with its holder's access."""
+    """A connection that ends with its holder's access. `box` is its sandbox, if that is awake here."""
 
     SERIAL_STREAMS = False  # or a blocked write holds back `pull`, and an echo deadlocks
 
-    def __init__(self, inner: Connection, check: Callable[[], None]) -> None:
+    def __init__(self, inner: Connection, check: Callable[[], None], box: AwakeSandbox | None) -> None:
         self._inner = inner
         self._check = check
+        self._box = box
 
     async def pull(self, *, limit: int, context: object) -> ByteSource_PullResults_Fields:
         reply = await self._inner.pull(limit=limit)
         self._check()
+        if not reply.content and self._box is not None and self._box.is_interrupted:
+            raise BrokenError("the sandbox was paused or saved, which has ended its servers")
         return {"content": reply.content}
 
     async def write(self, *, content: memoryview, context: object) -> None:
         self._check()
-        await self._inner.write(content=content)
+        await write_part(self._inner, content)
 
     async def end(self, *, context: object) -> None:
         self._check()

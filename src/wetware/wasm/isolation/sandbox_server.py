@@ -225,6 +225,10 @@ class SandboxServer:
         return len(self._program) + len(self._modules) + len(self._unsent)
 
     # --- `SandboxAccess` ---
+    @property
+    def is_ending(self) -> bool:
+        return self._is_closed or self._root.ending is not None
+
     async def file(self, request: FileRequest) -> FileReply:
         await self._slots.acquire()
         _, content = await self._ask(ToWorker.FILE, next(self._numbers), request)

@@ -287,9 +287,13 @@ class WorkerSandbox:
                 self._streams[number].on_response(value)
 
     def _connect(self, number: int, port: int, request: bytes) -> None:
+        def later(callback: Callable[[], object]) -> None:
+            if not self._sandbox.is_closed:  # or the sandbox's end would look like that of a response
+                self.set_timer(-number, 0, callback)  # the other keys are pids
+
         source, output = streams = [WorkerStream(number + each, self._send) for each in range(2)]
         self._streams.update(enumerate(streams, number))
-        bridge = PortBridge(source, output, partial(self.set_timer, -number, 0))  # other keys are pids
+        bridge = PortBridge(source, output, later)
         if not (code := bridge.connect(self._root, port, request)):
             self._bridges[number] = bridge
         self._send(ToNode.FILE_REPLY, number, encode_file_reply(FileReply(code)))
