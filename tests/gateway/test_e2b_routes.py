@@ -168,7 +168,7 @@ async def test_what_is_outside_the_subset_is_refused(gateway):
             http.post("/execute", json={"code": "1", "language": "r"}, headers=access),
             http.post("/filesystem.Filesystem/CreateWatcher", json={}, headers=access),
             http.get("/files?path=a&username=ada", headers=access),
-            http.get("/health", headers={"host": f"8080-{sandbox}.localhost"}),
+            http.get("/health", headers={"e2b-sandbox-id": sandbox, "e2b-sandbox-port": "8080"}),
         )
     assert [(each.status_code, "not supported" in each.text) for each in responses] == [(501, True)] * 12
 

@@ -120,7 +120,7 @@ class Forwards:
         except OSError as error:
             problem = "it is in use" if error.errno == errno.EADDRINUSE else error.strerror
             raise LocalError(f"cannot listen on local port {local}: {problem}; choose another") from None
-        bound = listener.sockets[0].getsockname()[1]
+        bound = int(listener.sockets[0].getsockname()[1])
         self._listeners[port, bound] = listener
         if self._is_closed:
             await self.close()
