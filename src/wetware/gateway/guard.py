@@ -159,11 +159,11 @@ class Guard:
     ) -> None:
         credential, settings = visitor_credential_of(headers, sandbox), self._settings
         session = await self._sessions.get(credential)
-        check_body_size(int(headers.get(b"content-length", "").lstrip("0") or 0), settings.max_body)
         payer = credential.token or session.account  # strangers cannot lock out those with a traffic token
         charge = self._visitors.charge_for(payer)
         scope[SCOPE_KEY] = Caller(credential, session, sandbox, port, settings, charge)
         try:
+            check_body_size(int(headers.get(b"content-length", "").lstrip("0") or 0), settings.max_body)
             self._visitors.admit(payer, charge)
             with self._sessions.using(credential, exchange.end):
                 await exchange.run(serve_page, scope, charge, settings.max_body, settings.body_seconds)
