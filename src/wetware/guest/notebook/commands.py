@@ -172,7 +172,8 @@ def start_pip(
     if real_pip_folder() is not None:
         changed: dict[str, object] = {"env": {**env, SNIPPET_VARIABLE: "1"}}
         has_bound = _VERSION_BOUND_PATTERN.search(_QUOTED_PATTERN.sub("", line))
-        is_missing = not all(shutil.which(each[0], path=path) for _, each in parts)  # `uv pip`, `sudo pip`
+        programs = (word for _, each in parts for word in each[: 2 if each[0] == "sudo" else 1])
+        is_missing = not all(shutil.which(each, path=path) for each in programs)  # as in `uv pip`
         if has_bound or is_missing or has_shell != bool(line):
             plain = (
                 f"{operator or ';'} {shlex.join(['pip', *_pip_arguments(each)])}" for operator, each in parts

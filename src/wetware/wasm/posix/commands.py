@@ -38,7 +38,7 @@ _FIRST_LINE_BYTES: Final = 256
 _OTHER_COMMAND_FOLDERS: Final = ("/bin", "/usr/local/bin")
 _ADVICE: Final = {
     "wget": "use `curl -LO`",
-    **dict.fromkeys(("apt", "apt-get", "sudo"), "system packages cannot be installed"),
+    **dict.fromkeys(("apt", "apt-get"), "system packages cannot be installed"),
 }
 
 
@@ -55,7 +55,11 @@ def hint_for(path: str) -> str:
     folder, name = posixpath.split(path)
     if folder not in ("", "/usr/bin", *_OTHER_COMMAND_FOLDERS):
         return ""
-    if name in (*PYTHON_COMMANDS, "curl") or name in shell_commands():
+    if (
+        name in (*PYTHON_COMMANDS, "curl")
+        or name in shell_commands()
+        or (name == "sudo" and shell_commands())
+    ):
         return f"{name} is in /usr/bin; add that folder to PATH"
     if name not in _ADVICE and not shell_commands():
         return (

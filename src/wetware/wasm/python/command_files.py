@@ -11,6 +11,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.installation import command_scripts
+from wetware.wasm.python.sudo_script import SUDO_SCRIPT
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_nodes import PROGRAM_MTIME_NS, SYSTEM_FILES_SPACE, LazyEntries, Node
 
@@ -71,6 +72,8 @@ def _script_node(inode: int, content: bytes) -> Node:
 def _command_nodes() -> dict[str, Node]:
     scripts = {name: _PREFIX + name.encode() + _SUFFIX for name in (*PYTHON_COMMANDS, *shell_commands())}
     scripts["curl"] = _CURL_SCRIPT
+    if shell_commands():
+        scripts["sudo"] = SUDO_SCRIPT
     names = enumerate(sorted(scripts), _FOLDER_INODE + 1)
     return {name: _script_node(inode, scripts[name]) for inode, name in names}
 
