@@ -40,7 +40,7 @@ def read_headers(pairs: Iterable[tuple[bytes, bytes]]) -> dict[bytes, str]:
     return headers
 
 
-def credential_of(headers: Mapping[bytes, str]) -> Credential:
+def credential_of(headers: Mapping[bytes, str], query: bytes = b"") -> Credential:
     """Return a request's credential. Raises `InvalidTokenError`."""
     # These come first, because E2B's clients use `Authorization` for the name of a user in the sandbox.
     text = (
@@ -55,6 +55,8 @@ def credential_of(headers: Mapping[bytes, str]) -> Credential:
         elif scheme.lower() == "basic":  # SandboxFusion's clients take only a URL
             with contextlib.suppress(ValueError):
                 text = base64.b64decode(value).decode().partition(":")[2]
+    if not text and b"&signature=" in b"&" + query:
+        raise InvalidTokenError("signed URLs are not supported: send the header `X-Access-Token` instead")
     if not text:
         raise InvalidTokenError("the request has no token: send `Authorization: Bearer TOKEN`")
     credential = Credential.parse(text)

@@ -13,9 +13,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CHUNK_BYTES",
+    "END_OF_FILE_KEY",
+    "INTERRUPT_KEY",
     "MAX_REPLACEMENT_BYTES",
     "PAGE_ENTRIES",
     "PORT_PART_BYTES",
+    "TERMINAL_COMMAND",
     "CommandRequest",
     "FileInfo",
     "FileOperation",
@@ -35,6 +38,10 @@ PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
 PORT_PART_BYTES: Final = 64 << 10
 """The bytes that a connection to a port moves at once."""
+TERMINAL_COMMAND: Final = "ww-terminal"
+"""The host's command that runs its arguments with keys as stdin, and one output. Older nodes lack it."""
+INTERRUPT_KEY: Final = b"\x03"
+END_OF_FILE_KEY: Final = b"\x04"
 
 FileOperation: TypeAlias = Literal[
     "read",

@@ -14,13 +14,15 @@ from pydantic.dataclasses import dataclass
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, WetwareError
-from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute, unsupported
+from wetware.gateway.e2b.common import KEEP_ALIVE_SECONDS, Strings, absolute
 from wetware.gateway.e2b.connect import Service, frame
+from wetware.gateway.e2b.terminals import is_terminal, requested_command, terminal_command, type_keys
 from wetware.gateway.errors import HttpError
 from wetware.host.run_clock import elapsed_cap
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import StateLostError
 from wetware.process.reasons import Limit
+from wetware.wasm.sandbox_access import TERMINAL_COMMAND
 
 if TYPE_CHECKING:
     from wetware.gateway.e2b.common import Stream
@@ -46,10 +48,21 @@ class _Program:
 
 
 @dataclass
+class _Size:
+    cols: int = Field(default=0, ge=0, lt=1 << 32)
+    rows: int = Field(default=0, ge=0, lt=1 << 32)
+
+
+@dataclass
+class _Terminal:
+    size: _Size = Field(default_factory=_Size)
+
+
+@dataclass
 class _Start:
     process: _Program
     stdin: bool = True
-    pty: object = None
+    pty: _Terminal | None = None
 
 
 @dataclass
@@ -69,7 +82,8 @@ class _Signal(_Selection):
 
 @dataclass
 class _Bytes:
-    stdin: Base64Bytes
+    stdin: Base64Bytes | None = None
+    pty: Base64Bytes | None = None
 
 
 @dataclass
@@ -78,14 +92,18 @@ class _Input(_Selection):
 
 
 async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: float | None) -> None:
-    if given.pty is not None:
-        raise unsupported("a terminal")
     now, program = asyncio.get_running_loop().time, given.process
     began, directory, relayed = now(), absolute(program.cwd), RelayedSandbox(sandbox)
     argv, env = [program.cmd, *program.args], {"PWD": directory, **program.envs}
+    if (terminal := given.pty) is not None:
+        argv = terminal_command(argv)
+        size = {"COLUMNS": str(terminal.size.cols or 80), "LINES": str(terminal.size.rows or 24)}
+        env = {**size, "PYTHONUNBUFFERED": "1", **env}
     try:
         command = await relayed.start_command(argv, directory, env, seconds)
     except FileNotFoundError as error:  # clients would take a 404 for a missing sandbox or process
+        if terminal is not None and TERMINAL_COMMAND in str(error):
+            raise HttpError(501, "a terminal needs wetware 0.4: upgrade the sandbox's node") from None
         raise HttpError(400, str(error)) from None
     except StateLostError:
         try:
@@ -94,11 +112,11 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
             await relayed.confirm()
             raise StateLostError.of_losses(relayed.losses) from None
     try:
-        if not given.stdin:
+        if not given.stdin and terminal is None:
             await command.close_stdin()
         with contextlib.suppress(WetwareError):  # the next command tries again
             relayed.losses = (await sandbox.info()).losses or relayed.losses  # with the warnings
-        await _follow(command, stream, seconds, relayed)
+        await _follow(command, stream, seconds, relayed, as_terminal=terminal is not None)
     except BaseException:
         is_late = seconds and now() - began >= seconds - min(seconds / 2, _MAX_CLIENT_LEAD_SECONDS)
         if is_late or not stream.has_begun:
@@ -108,17 +126,26 @@ async def _start(sandbox: KeptSandbox, given: _Start, stream: Stream, seconds: f
 
 
 async def _connect(sandbox: KeptSandbox, given: _Selection, stream: Stream, seconds: float | None) -> None:
-    await _follow(await _attach(sandbox, given), stream, seconds)
+    as_terminal = await is_terminal(sandbox, given.process.pid)  # first, because it may end at any time
+    await _follow(await _attach(sandbox, given), stream, seconds, as_terminal=as_terminal)
 
 
 async def _follow(
-    command: Command, stream: Stream, seconds: float | None, relayed: RelayedSandbox | None = None
+    command: Command,
+    stream: Stream,
+    seconds: float | None,
+    relayed: RelayedSandbox | None = None,
+    *,
+    as_terminal: bool,
 ) -> None:
     async def send(kind: str, **fields: object) -> None:
         await stream.write(frame({"event": {kind: fields}}))
 
     async def send_output(stdout: bytes, stderr: bytes) -> None:
-        for name, content in ("stdout", stdout), ("stderr", stderr):
+        streams = {"stdout": stdout, "stderr": stderr}
+        if as_terminal:
+            streams = {"pty": (stdout + stderr).replace(b"\n", b"\r\n")}
+        for name, content in streams.items():
             if content:
                 await send("data", **{name: base64.b64encode(content).decode()})
 
@@ -161,7 +188,8 @@ async def _list(sandbox: KeptSandbox, _given: object) -> object:
     return {
         "processes": [
             {"pid": pid, "config": {"cmd": argv[0], "args": argv[1:], "cwd": cwd, "envs": env}}
-            for pid, argv, cwd, env in await sandbox.list_commands()
+            for pid, words, cwd, env in await sandbox.list_commands()
+            for argv in [requested_command(words)]
         ]
     }
 
@@ -173,9 +201,16 @@ async def _signal(sandbox: KeptSandbox, given: _Signal) -> object:
 
 
 async def _write(sandbox: KeptSandbox, given: _Input) -> object:
+    keys, pid = given.input.pty, given.process.pid
+    takes_keys = keys is not None and await is_terminal(sandbox, pid)
     command = await _attach(sandbox, given)
     try:
-        await command.write(given.input.stdin)
+        if given.input.stdin is not None:
+            await command.write(given.input.stdin)
+        elif keys is not None and takes_keys:
+            await type_keys(command, keys)
+        else:
+            raise HttpError(400, f"invalid input for command {pid}: send `stdin`, or `pty` to a terminal")
     except BrokenError as error:  # clients would report a 503 as the end of the sandbox
         raise HttpError(400, str(error)) from None
     return {}
@@ -186,6 +221,12 @@ async def _close_stdin(sandbox: KeptSandbox, given: _Selection) -> object:
     return {}
 
 
+async def _resize(sandbox: KeptSandbox, given: _Selection) -> object:
+    """Accept a new size, which clients send unasked. Programs on pipes cannot query one."""
+    await _attach(sandbox, given)
+    return {}
+
+
 _service = Service(router, "process.Process")
 _service.streaming("Start", _Start, _start, has_effects=True)
 _service.streaming("Connect", _Selection, _connect)
@@ -193,4 +234,5 @@ _service.unary("List", object, _list)
 _service.unary("SendSignal", _Signal, _signal)
 _service.unary("SendInput", _Input, _write)
 _service.unary("CloseStdin", _Selection, _close_stdin)
+_service.unary("Update", _Selection, _resize)
 _service.refuse_other_methods()

@@ -6,6 +6,7 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from wetware.wasm.posix.descriptions import Description
+from wetware.wasm.posix.terminal_input import TerminalInput
 from wetware.wasm.streams.waker import GroupWaker
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.file_types import FileError
@@ -81,6 +82,11 @@ class HostStream(Description):
         super().__init__(descriptor)
         self._source, self._output, self._waiters = source, output, waiters
         self._payer, self._owned = payer, owned
+
+    @property
+    def is_keyboard(self) -> bool:
+        """Whether it is the input of a command that stands in for a terminal."""
+        return isinstance(self._source, TerminalInput)
 
     def _released(self, *, last: bool) -> None:
         self._waiters.prune()

@@ -19,7 +19,17 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit, Trapped
 from wetware.wasm.posix.commands import ENOEXEC, hint_for, resolve, search_path
-from wetware.wasm.posix.core.signals import SIGABRT, SIGALRM, SIGKILL, SIGSEGV, exit_status, signal_set
+from wetware.wasm.posix.core.signals import (
+    SIGABRT,
+    SIGALRM,
+    SIGINT,
+    SIGKILL,
+    SIGSEGV,
+    exit_status,
+    signal_set,
+)
+from wetware.wasm.posix.host_streams import HostStream
+from wetware.wasm.posix.terminal_input import prompt_arguments
 from wetware.wasm.posix.tool_settings import settings_paths
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
@@ -32,6 +42,7 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.core.process_tree import Member, Waited
     from wetware.wasm.posix.process_files import ProcessFiles
     from wetware.wasm.posix.sandbox import Sandbox
+    from wetware.wasm.posix.terminal_input import TerminalInput
     from wetware.wasm.program import Program
     from wetware.wasm.streams.waker import Waker
 
@@ -108,6 +119,8 @@ class Launch:
                 self._asker.hint = hint_for(error.filename or path)
             raise
         self.path = executable.path
+        if executable.kind == "python" and _reads_keyboard(files):
+            self.argv += prompt_arguments(self.path, self.argv)
         self.reserve(len(executable.content))
         self.is_loading, self.is_own_file = True, executable.kind == "file"
         if executable.kind == "python":
@@ -181,6 +194,8 @@ class Launch:
                 if not self.is_fork:  # a fork's program releases the copy of the memory when it takes it
                     sandbox.hold(process, "launch", 0)
                     process.files.exec()
+                    if process.ignored & signal_set(SIGINT):  # as a shell starts its background jobs
+                        process.terminal = None
                     if sandbox.files.tree.has_data_files:
                         process.files.settings = settings_paths(self.path, self.argv, self.env)
                     sandbox.perform(sandbox.tree.set_dispositions(process.member, process.ignored, 0))
@@ -216,6 +231,7 @@ class SandboxProcess:
     Attributes:
         path, argv, env: What its current program was started with.
         runs_own_file: Whether that program came from the sandbox's files.
+        terminal: The input of the terminal whose Ctrl-C it gets, or None.
         fiber: The fiber of that program; None before and between programs.
         start_state: What `fork` was given. The child's program takes it.
         hint: Why the last program could not be started, or "".
@@ -245,6 +261,7 @@ class SandboxProcess:
         self.on_exit: Callable[[int], None] | None = None
         self.limit: Limit | None = None
         self.is_live, self.runs_own_file = True, False
+        self.terminal: TerminalInput | None = None
         self.child_events = self._cpu_ns = 0
         self.vfork_parent: SandboxProcess | None = None
         self.vfork_child: SandboxProcess | None = None
@@ -492,6 +509,14 @@ class SandboxProcess:
             launch.abandon()
         if on_exit is not None and self.member.status is not None:
             on_exit(self.member.status)
+
+
+def _reads_keyboard(files: ProcessFiles) -> bool:
+    try:
+        stdin = files.get(0)
+    except FileError:
+        return False
+    return isinstance(stdin, HostStream) and stdin.is_keyboard
 
 
 def _wait_status(reason: ExitReason) -> int:

@@ -25,13 +25,15 @@ from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
-from wetware.wasm.posix.core.signals import SIGKILL, SIGPIPE, shell_code, signal_set
+from wetware.wasm.posix.core.signals import SIGINT, SIGKILL, SIGPIPE, shell_code, signal_set
 from wetware.wasm.posix.lock_queue import LockQueue
 from wetware.wasm.posix.process import Launch, SandboxProcess
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
+from wetware.wasm.posix.terminal_input import TerminalInput
 from wetware.wasm.posix.tree_usage import TreeUsage
 from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.sandbox_access import TERMINAL_COMMAND
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
 
@@ -158,6 +160,13 @@ class Sandbox:
         number.
         """
         wasi, (stdin, stdout, stderr) = self.root_fiber.wasi, streams
+        terminal = TerminalInput(stdin) if len(argv) > 1 and argv[0] == TERMINAL_COMMAND else None
+        if terminal is not None:
+            argv = argv[1:]
+            stdin = terminal
+            if stderr is not stdout:
+                stderr.close()
+                stderr = stdout
         with self.charging_cpu(), self.lock:
             files = ProcessFiles(self.files)
             files.put(0, self.files.stream(stdin, None, owned=True))
@@ -174,18 +183,30 @@ class Sandbox:
                 inherited.pop(FILES_VARIABLE, None)
                 variables = {**DEFAULT_ENVIRONMENT, **inherited, "PWD": files.cwd, **env}
                 strings = _encoded(f"{key}={value}" for key, value in variables.items())
-                return self.root.spawn(name, _encoded(argv), strings, files, search=True, for_host=True)
+                launch = self.root.spawn(name, _encoded(argv), strings, files, search=True, for_host=True)
             except FileError as error:
                 files.close_all()
                 number = LINUX_ERRNO.get(error.number, errno.EIO)
                 raise OSError(number, self.root.hint or os.strerror(number), name) from None
             finally:
                 self.root.hint = hint
+            launch.process.terminal = terminal
+            return launch
 
     def signal_job(self, pid: int, signal: int) -> None:
-        """Signal a command or a child of the root, and all its descendants, also after it has ended."""
+        """Signal a command or a child of the root, and all its descendants, also after it has ended.
+
+        In a terminal, SIGINT spares the background jobs.
+        """
         with self.lock:
-            self.perform(self.tree.signal_job(pid, signal))
+            if signal == SIGINT and (first := self.find(pid)) is not None and first.terminal is not None:
+                first.terminal.on_interrupt()
+                members = [
+                    each.member for each in self._processes.values() if each.terminal is first.terminal
+                ]
+                self.perform(self.tree.signal(members, signal))
+            else:
+                self.perform(self.tree.signal_job(pid, signal))
 
     # --- for its processes, under the lock ---
     def add_process(
@@ -199,6 +220,7 @@ class Sandbox:
             files.close_all()
             raise
         process = self._processes[member.pid] = SandboxProcess(self, member, files)
+        process.terminal = asker.terminal
         return process
 
     def _check_room(self, asker: SandboxProcess) -> None:
