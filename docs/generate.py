@@ -43,6 +43,8 @@ MEANINGS: Final = {
     "[isolation](../guides/isolation.md).",
     "item": "The item of each job that the schedule adds: any TOML value.",
     "limits": 'A table of [limits](limits.md), such as `{ memory = "512MiB" }`.',
+    "max_lifetime": "The duration after which a sandbox is deleted, even if it is paused; by default never. "
+    "See [lifetimes](gateway.md#maximum-lifetime).",
     "network": "`true` grants the hosts that the node allows with `--http` and `--connect`.",
     "packages": "The packages that the code may import, as a list of requirements.",
     "program": "The path of the program, relative to the file, as the command takes it. Required.",

@@ -84,6 +84,42 @@ def test_restarts_neither_shorten_nor_restart_a_timeout(monkeypatch, shift):
     virtual_time.run(run())
 
 
+@pytest.mark.parametrize("shift", [0, YEAR])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_lifetime_outlasts_no_pause_timeout_or_restart(monkeypatch, shift, restarts):
+    changes = Record.as_paused, Record.as_resumed, lambda each: each.with_timeout(None), Record.as_paused
+
+    async def run():
+        world, found = World(monkeypatch), []
+        async with contextlib.AsyncExitStack() as running:
+            node = await running.enter_async_context(world.node())
+            record = Record(created=0.0).with_timeout(YEAR).with_lifetime(1000)
+            await node.write(Entry(ADDRESS, record), record)
+            world.shift = shift
+            for change in changes:
+                if restarts:
+                    await running.aclose()
+                    node = await running.enter_async_context(world.node())
+                await node.update(ADDRESS, change)
+                found.append(await world.exists_after(330))
+        assert found == [True, True, True, False]
+
+    virtual_time.run(run())
+
+
+def test_lifetime_ends_a_sandbox_that_its_timeout_has_paused(monkeypatch):
+    async def run():
+        world = World(monkeypatch)
+        async with world.node() as node:
+            record = Record(created=0.0, on_timeout="pause").with_timeout(100).with_lifetime(1000)
+            await node.write(Entry(ADDRESS, record), record)
+            assert await world.exists_after(995)
+            assert (await node.get(ADDRESS)).record.paused
+            assert not await world.exists_after(10)
+
+    virtual_time.run(run())
+
+
 def test_named_session_gets_its_whole_expiry_after_its_holder_was_lost(monkeypatch):
     async def run():
         world = World(monkeypatch)

@@ -192,6 +192,7 @@ class SandboxInfo(JsonRecord):
         template, metadata, on_timeout, internet: See `KeptSandboxes.create`.
         created: When it was created.
         expires: When its timeout ends, or 0 for never.
+        lifetime_ends: When its template's `max_lifetime` deletes it, even if it is paused; 0 for never.
         saved: When it was last saved, or 0.
         paused: Whether it was paused, and has not been used since.
         awake: Whether it has a process.
@@ -226,6 +227,7 @@ class SandboxInfo(JsonRecord):
     key: str = ""
     directory: str = ""
     public: bool = False
+    lifetime_ends: float = 0.0
     unapplied_env: Sequence[str] = field(default=(), compare=False)
 
     def encode(self) -> bytes:
@@ -237,6 +239,11 @@ class SandboxInfo(JsonRecord):
     def _from_fields(cls, found: Mapping[str, object]) -> Self:
         losses = Losses.from_json(found.get("losses")).pending_or_text(str(found.get("notice") or ""))
         return super()._from_fields({**found, "losses": losses})
+
+    @property
+    def next_end(self) -> float:
+        """The earlier of `expires` and `lifetime_ends`, or 0 for never."""
+        return min(filter(None, (self.expires, self.lifetime_ends)), default=0.0)
 
     def expires_within(self, seconds: float) -> bool:
         """Return whether its timeout can end within this time, even if a wall clock is wrong."""

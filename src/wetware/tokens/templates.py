@@ -51,7 +51,16 @@ _JOB_KEYS: Final = (
     *("network", "dirs", "capabilities", "secrets", "secret_headers"),
 )
 _ANY_INSTALLABLE: Final = "installable", ANY_PACKAGE
-TEMPLATE_KEYS: Final = ("accounts", *_JOB_KEYS, "step_limits", "installable", "idle", "where", "public_ports")
+TEMPLATE_KEYS: Final = (
+    "accounts",
+    *_JOB_KEYS,
+    "step_limits",
+    "installable",
+    "idle",
+    "max_lifetime",
+    "where",
+    "public_ports",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +111,8 @@ class Template:
             sandbox["has_deadline"] = True
         if "installable" in given:
             sandbox["installable"] = _strings(given, "installable")
+        if "max_lifetime" in given:
+            sandbox["max_lifetime"] = to_seconds("max_lifetime", given["max_lifetime"], minimum=1)
         if "where" in given:
             sandbox["where"] = stored_conditions(_strings(given, "where"))
         if "idle" in given:
@@ -144,7 +155,7 @@ class Template:
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        if "public_ports" in self.sandbox_spec:
+        if "public_ports" in self.sandbox_spec or "max_lifetime" in self.sandbox_spec:
             return Version(0, 4)
         return Version(0, 3) if "where" in self.sandbox_spec else version_for_spec(self.run_spec)
 

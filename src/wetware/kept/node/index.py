@@ -6,6 +6,7 @@ import asyncio
 import bisect
 import contextlib
 import logging
+import math
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final
 
@@ -41,7 +42,7 @@ class SandboxIndex:
         on_release: Called when a sandbox loses its holder; with None if any sandbox may have.
 
     Attributes:
-        due: The sandboxes whose timeout has ended.
+        due: The sandboxes whose timeout or lifetime has ended.
         replaced: The CID and the account of each saved state that was replaced or deleted.
         counts: The number of sandboxes, by account.
     """
@@ -80,8 +81,8 @@ class SandboxIndex:
                 self._states = {
                     item.key: (item.version, item.value) async for item in self._store.items(STATE_PREFIX)
                 }
-                for address in self._timeouts.seen.keys() - self._sizes.keys():
-                    self._timeouts.observe(address, 0.0)
+                for address in {*self._timeouts.seen, *self._timeouts.lifetimes} - self._sizes.keys():
+                    self._timeouts.observe(address, None)
                 self._loaded.set()
                 self._advance(since)
                 self._on_release(None)
@@ -159,7 +160,7 @@ class SandboxIndex:
             return
         self._remove(address)
         if value is None:
-            self._timeouts.observe(address, 0.0)
+            self._timeouts.observe(address, None)
         else:
             self._sizes[address] = len(value)
             self.counts[address.account] += 1
@@ -171,9 +172,9 @@ class SandboxIndex:
             if record.public:
                 self._public[address.id] = address.account, record.template_name
             if not entry.is_damaged:  # each use of that sandbox reports it
-                self._timeouts.observe(address, record.expires)
-                if record.expires:
-                    self.remind(address, self._timeouts.seconds_left(address, record))
+                self._timeouts.observe(address, record)
+                left = self._timeouts.seconds_left(address, record)
+                self.remind(address, min(left, self._timeouts.lifetime_left(address, record)))
 
     def _remove(self, address: Address) -> None:
         if (size := self._sizes.pop(address, None)) is not None:
@@ -190,7 +191,7 @@ class SandboxIndex:
         """Put a sandbox into `due` after this time, instead of any time that was set before."""
         if (timer := self._timers.pop(address, None)) is not None:
             timer.cancel()
-        if seconds is not None and address in self._sizes:
+        if seconds is not None and math.isfinite(seconds) and address in self._sizes:
             self._timers[address] = asyncio.get_running_loop().call_later(
                 seconds, self.due.put_nowait, address
             )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
@@ -49,7 +50,9 @@ __all__ = ["Launcher", "Terms"]
 DEFAULT_IDLE_SECONDS: Final = 30.0
 _OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
 """What a template may have beyond the arguments of a job, because only an operator can write it."""
-_OWN_ARGUMENTS: Final = frozenset({*_OPERATOR_ARGUMENTS, "idle", "has_deadline", "where", "public_ports"})
+_OWN_ARGUMENTS: Final = frozenset(
+    {*_OPERATOR_ARGUMENTS, "idle", "max_lifetime", "has_deadline", "where", "public_ports"}
+)
 _OFFLINE_ARGUMENTS: Final = frozenset(
     {
         "packages",
@@ -61,6 +64,7 @@ _OFFLINE_ARGUMENTS: Final = frozenset(
         "secrets",
         "step_limits",
         "idle",
+        "max_lifetime",
         "has_deadline",
         "where",
     }
@@ -97,11 +101,13 @@ class Terms(NamedTuple):
         idle: The seconds without a request after which it should be saved and ended.
         steps: Its running snippets and commands.
         warnings: Name the requested variables that it did not get; usually empty.
+        max_lifetime: The seconds after which a new sandbox is deleted; infinity for never.
     """
 
     idle: float
     steps: Steps
     warnings: Sequence[Loss]
+    max_lifetime: float
 
 
 def _free_start(process: Process, _exit: object) -> None:
@@ -222,6 +228,7 @@ class Launcher:
         stored.pop("where", None)
         stored.pop("public_ports", None)
         idle = to_seconds("idle", stored.pop("idle", DEFAULT_IDLE_SECONDS))
+        max_lifetime = cast("float", stored.pop("max_lifetime", math.inf))
         has_deadline = bool(stored.pop("has_deadline", False))
         own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
         session = self._admission.recent_session(account)
@@ -262,4 +269,5 @@ class Launcher:
             idle=idle if record.idle is None else min(idle, record.idle),
             steps=Steps(running.steps.meter.limits, spawner.process, caps_commands=has_deadline),
             warnings=[Loss(LossKind.ENVIRONMENT, detail=each) for each in problems],
+            max_lifetime=max_lifetime,
         )

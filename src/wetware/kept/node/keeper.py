@@ -215,6 +215,7 @@ class Keeper:
             record = replace(
                 record, memory=box.place.process.fiber.limits.memory, saved=time.time() if cid else 0.0
             )
+            record = record.with_lifetime(box.terms.max_lifetime)
             entry = await self._claim(Entry(address, record.with_timeout(record.timeout), cid=cid))
         finally:
             if entry is None:
@@ -449,10 +450,10 @@ class Keeper:
             entry = await self.ledger.find_or_clear(address)
             if entry is not None and entry.record.paused and (box := self.awake.get(address)) is not None:
                 await box.save(Then.PAUSE, force="it was paused")
-            elif entry is None or not entry.record.expires:
+            elif entry is None:
                 self.index.remind(address, None)
             elif entry.seconds_left:
-                self.index.remind(address, entry.seconds_left)
+                self.index.remind(address, min(entry.seconds_left, entry.lifetime_left))
             elif entry.record.name and not entry.holder:  # it was in use until its holder was lost
                 record = entry.record.without_holder()
                 await self.ledger.write(entry, record.with_timeout(record.timeout))

@@ -160,6 +160,7 @@ class Record(SandboxOptions):
     `files_saved` equals `saved` if the last save renewed only the files.
     `volumes` is its binding (`work/node/volume_bindings.py`), which release 0.3.0 preserves but ignores.
     So `bars_older_nodes` is set once they have left. Before that, it would fail the requests through them.
+    `lifetime` is the duration that ends at `lifetime_ends`. It is fixed when the record is created.
     """
 
     created: float
@@ -176,6 +177,9 @@ class Record(SandboxOptions):
     files_saved: float = 0.0
     claim: str = ""
     expires_at_uptime: float = 0.0
+    lifetime: float = 0.0
+    lifetime_ends: float = 0.0
+    lifetime_ends_at_uptime: float = 0.0
     key: str = ""
     volumes: Mapping[str, str] | None = None
     bars_older_nodes: bool = False
@@ -184,7 +188,7 @@ class Record(SandboxOptions):
     @property
     def needs(self) -> Version | None:
         """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return Version(0, 4) if self.bars_older_nodes or self.public else None
+        return Version(0, 4) if self.bars_older_nodes or self.public or self.lifetime_ends else None
 
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}
@@ -211,8 +215,9 @@ class Record(SandboxOptions):
         super()._check_values()
         check_key("key", self.key)
         times = self.created, self.expires, self.saved, self.unsaved_since, self.expires_at_uptime
+        lifetime = self.lifetime, self.lifetime_ends, self.lifetime_ends_at_uptime
         if not (
-            all(0 <= each <= _MAX_UNIX_TIME for each in times)
+            all(0 <= each <= _MAX_UNIX_TIME for each in (*times, *lifetime))
             and all(isinstance(each, int) for each in (self.paused, self.running, self.memory, self.snippets))
             and all(isinstance(each, str) for each in (self.name, self.save_error))
             and (self.volumes is None or is_binding(self.volumes))
@@ -223,6 +228,17 @@ class Record(SandboxOptions):
         """Return the record with a timeout that starts now, or at the end of its pause."""
         expires = 0.0 if seconds is None or self.paused else time.time() + seconds
         return replace(self, timeout=seconds, expires=expires)
+
+    def with_lifetime(self, seconds: float) -> Self:
+        """Return a new sandbox's record, which lasts at most this long. A fork's end never moves later."""
+        if math.isinf(seconds):
+            return self
+        ends = time.time() + seconds
+        if self.lifetime_ends:
+            return replace(
+                self, lifetime=min(seconds, self.lifetime), lifetime_ends=min(ends, self.lifetime_ends)
+            )
+        return replace(self, lifetime=seconds, lifetime_ends=ends)
 
     def as_paused(self) -> Self:
         """Return the record of the paused sandbox."""
@@ -272,6 +288,7 @@ class Entry(NamedTuple):
     cid: str = ""
     is_damaged: bool = False
     seconds_left: float = math.inf
+    lifetime_left: float = math.inf
 
     @classmethod
     def decode(cls, address: Address, content: bytes) -> Entry:
@@ -287,6 +304,8 @@ class Entry(NamedTuple):
     @property
     def has_expired(self) -> bool:
         """Whether it only waits to be deleted. A named session does not expire while it is in use."""
+        if not self.lifetime_left:
+            return True
         record = self.record
         is_used = record.name and (self.holder or record.running)
         return not self.seconds_left and record.on_timeout == "kill" and not is_used
@@ -338,7 +357,10 @@ class Ledger:
         return self._timed(entry._replace(version=record.version, holder=node, token=token, cid=cid))
 
     def _timed(self, entry: Entry) -> Entry:
-        return entry._replace(seconds_left=self.timeouts.seconds_left(entry.address, entry.record))
+        return entry._replace(
+            seconds_left=self.timeouts.seconds_left(entry.address, entry.record),
+            lifetime_left=self.timeouts.lifetime_left(entry.address, entry.record),
+        )
 
     async def get(self, address: Address, *, even_damaged: bool = False) -> Entry:
         """Return a sandbox's entry. Raises `NoSandboxError`."""
@@ -408,6 +430,10 @@ class Ledger:
         if record.expires and (record.expires != entry.record.expires or not entry.version):
             uptime = await self.timeouts.uptime_after(record.timeout or 0.0)
             record = replace(record, expires_at_uptime=min(uptime, _MAX_UNIX_TIME))
+        if record.lifetime_ends and not entry.version:
+            uptime = await self.timeouts.uptime_after(record.lifetime)
+            inherited = record.lifetime_ends_at_uptime or _MAX_UNIX_TIME
+            record = replace(record, lifetime_ends_at_uptime=min(uptime, inherited))
         done = await self._store_for(entry, Space.FINISH if cid or release else Space.START).commit(
             expect={address.record: entry.version, address.holder: entry.token},
             put={address.record: record.encode(), **({address.state: cid} if cid else {})},

@@ -193,6 +193,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                 return {"info": (await found.fork(key=key, force=force)).info}
             record = replace(record, created=time.time(), running=False, paused=False)
             record = replace(record, public=await keeper.launcher.may_publish(account, record, key))
+            if record.lifetime_ends:
+                record = replace(record, lifetime=keeper.ledger.timeouts.lifetime_left(self._address, record))
             with waking() if isinstance(found, Entry) else contextlib.nullcontext():
                 return {"info": (await keeper.create(address, record, start)).info().encode()}
 

@@ -6,6 +6,7 @@ Invariants:
    timeout's duration, by its monotonic clock. This is exact on each node that saw the write.
 2. Restarts must not postpone a timeout for ever. So the store counts the cluster's *uptime*, and a timeout
    has also ended once both that count and the wall clock say so.
+3. A lifetime is timed in the same way, but never paused or renewed.
 
 Tests: `tests/kept/test_timeouts.py`.
 """
@@ -35,29 +36,42 @@ class Timeouts:
 
     Attributes:
         seen: Each record's `expires`, and when this node first saw that value.
+        lifetimes: Likewise for its `lifetime_ends`.
     """
 
     def __init__(self, store: Store) -> None:
         self.seen: dict[Address, tuple[float, float]] = {}
+        self.lifetimes: dict[Address, tuple[float, float]] = {}
         self._store, self._uptime = store, 0
 
-    def observe(self, address: Address, expires: float) -> None:
-        """Note the `expires` of a stored record; 0 if it has none, or was deleted."""
-        if not expires:
-            self.seen.pop(address, None)
-        elif address not in self.seen or self.seen[address][0] != expires:
-            self.seen[address] = expires, asyncio.get_running_loop().time()
+    def observe(self, address: Address, record: Record | None) -> None:
+        """Note a stored record, or with None that it was deleted."""
+        ends = (record.expires, record.lifetime_ends) if record else (0.0, 0.0)
+        for seen, end in zip((self.seen, self.lifetimes), ends, strict=True):
+            if not end:
+                seen.pop(address, None)
+            elif address not in seen or seen[address][0] != end:
+                seen[address] = end, asyncio.get_running_loop().time()
 
     def seconds_left(self, address: Address, record: Record) -> float:
         """Return the time until a record is due: 0 if it is, and infinity if it has no timeout."""
-        if not record.expires:
-            return math.inf
-        now, timeout = asyncio.get_running_loop().time(), record.timeout or 0.0
-        expires, since = self.seen.get(address, (0.0, now))
-        by_this_node = timeout - (now - since if expires == record.expires else 0.0)
+        timeout = record.timeout or 0.0
         # Earlier versions wrote their records before the count began.
-        ticks = math.ceil(((record.expires_at_uptime or timeout) - self._uptime) / TICK_SECONDS)
-        return max(0.0, min(by_this_node, max(ticks * TICK_SECONDS, record.expires - time.time())))
+        return self._left(
+            self.seen.get(address), timeout, record.expires, record.expires_at_uptime or timeout
+        )
+
+    def lifetime_left(self, address: Address, record: Record) -> float:
+        """Like `seconds_left`, for its lifetime."""
+        seen = self.lifetimes.get(address)
+        return self._left(seen, record.lifetime, record.lifetime_ends, record.lifetime_ends_at_uptime)
+
+    def _left(self, seen: tuple[float, float] | None, duration: float, end: float, uptime: float) -> float:
+        if not end:
+            return math.inf
+        known_for = asyncio.get_running_loop().time() - seen[1] if seen and seen[0] == end else 0.0
+        ticks = math.ceil((uptime - self._uptime) / TICK_SECONDS)
+        return max(0.0, min(duration - known_for, max(ticks * TICK_SECONDS, end - time.time())))
 
     async def uptime_after(self, seconds: float) -> float:
         """Return an uptime that the count cannot reach within this time."""
@@ -75,7 +89,7 @@ class Timeouts:
         while True:
             version = None
             with contextlib.suppress(WetwareError):
-                version = await self.read_uptime() if self.seen else None
+                version = await self.read_uptime() if self.seen or self.lifetimes else None
             await asyncio.sleep(TICK_SECONDS)
             if version is not None:
                 with contextlib.suppress(WetwareError):
