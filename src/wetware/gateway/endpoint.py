@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.cluster.net.addresses import ANY_HOST, Address, parse_address
 from wetware.cluster.net.binding import bind_address
 from wetware.errors import LocalError
+from wetware.gateway.access_log import check_access_log
 
 if TYPE_CHECKING:
     from wetware.gateway.settings import Settings
@@ -39,6 +40,8 @@ class Endpoint:
                 f"cannot listen on {wanted} without TLS, because others could read the tokens: "
                 "use --tls-cert and --tls-key, or --behind-proxy if a proxy provides TLS"
             )
+        if settings.access_log is not None:
+            check_access_log(settings.access_log)
         try:
             self.sockets = bind_address(wanted) if port is None else []
         except LocalError as error:

@@ -23,6 +23,7 @@ from starlette.responses import JSONResponse
 
 from wetware.base.metrics import Histogram, Metric
 from wetware.errors import InternalError, WetwareError
+from wetware.gateway.access_log import note_access
 from wetware.gateway.admission import Admission
 from wetware.gateway.caller import SCOPE_KEY, Caller, caller_of
 from wetware.gateway.errors import HttpError, error_response
@@ -131,11 +132,12 @@ class Guard:
             await JSONResponse({"status": "ok"})(scope, exchange.receive, exchange.send)
             return
         self._names.check(headers, scope["server"][0])
-        credential = credential_of(headers)
+        credential = credential_of(headers, scope["query_string"])
         sandbox = sandbox or credential.sandbox
         if credential.sandbox not in ("", sandbox):
             raise InvalidTokenError("the access token belongs to another sandbox: connect to this one first")
         session = await self._sessions.get(credential, queued_until)
+        note_access(scope, session.account, sandbox, port)
         max_bytes = settings.max_upload if sandbox and scope["path"] == "/files" else settings.max_body
         if not sandbox and is_run_request(scope):
             max_bytes = settings.max_run_body

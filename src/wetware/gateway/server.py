@@ -13,6 +13,7 @@ from starlette.middleware.cors import CORSMiddleware
 
 from wetware.base.metrics import Metric
 from wetware.errors import WetwareError
+from wetware.gateway.access_log import AccessLog
 from wetware.gateway.app import create_api, create_ports
 from wetware.gateway.connection import KEEP_ALIVE_SECONDS, limited_connection
 from wetware.gateway.endpoint import SHUTDOWN_SECONDS, Endpoint
@@ -104,7 +105,7 @@ class HttpGateway(Endpoint):
         if origins := self._settings.allow_origin:
             app = _with_origins(self._guard, origins)
         config = uvicorn.Config(
-            app,
+            AccessLog(app, path) if (path := self._settings.access_log) else app,
             http=limited_connection(self._settings),
             ws="none",
             lifespan="off",

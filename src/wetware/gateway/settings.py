@@ -33,6 +33,7 @@ class Settings:
         max_connections: the open connections.
         rate: the requests per second of one token, together with its access tokens.
         queue_timeout: how long `/run_code` waits for capacity before it gets 504; 0 for no queue.
+        access_log: the file to which a line is appended for each request.
         head_seconds: the time for a new connection's first headers.
         body_seconds: the time for a request's body.
         page_idle_seconds: the time for which a request to a sandbox's port may pass no byte.
@@ -51,6 +52,7 @@ class Settings:
     max_connections: int = 4096
     rate: float = 2000.0
     queue_timeout: float = 0.0
+    access_log: Path | None = None
     head_seconds: float = 10.0
     body_seconds: float = 120.0
     page_idle_seconds: float = 300.0

@@ -108,6 +108,11 @@ class _ProcessCountType(TextParamType):
     help="For trainers: /run_code waits this long for capacity, and then gets 504 instead of 429 or 503.",
 )
 @click.option(
+    "--access-log",
+    type=click.Path(path_type=Path, dir_okay=False, readable=False),
+    help="Append a line of JSON for each request to this file, with the account and without any token.",
+)
+@click.option(
     "--metrics",
     type=LISTEN_ADDRESS_TYPE,
     metavar="HOST:PORT",

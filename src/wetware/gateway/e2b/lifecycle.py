@@ -13,6 +13,7 @@ from pydantic.dataclasses import dataclass
 from starlette.responses import Response
 
 from wetware.errors import WetwareError
+from wetware.gateway.access_log import note_access
 from wetware.gateway.caller import caller_of
 from wetware.gateway.e2b.common import CAMEL_CASE, HOME, Strings, answer, parse, timestamp, unsupported
 from wetware.gateway.errors import HttpError, status_of
@@ -130,7 +131,7 @@ def _describe(info: SandboxInfo) -> dict[str, object]:
         "envdVersion": _PROTOCOL_VERSION,
         "state": _state(info),
         "startedAt": timestamp(info.created),
-        "endAt": timestamp(info.expires or None),
+        "endAt": timestamp(info.next_end or None),
         "cpuCount": 1,
         "memoryMB": info.memory >> 20,
         "diskSizeMB": 0,  # files are in memory
@@ -138,7 +139,7 @@ def _describe(info: SandboxInfo) -> dict[str, object]:
         "lifecycle": {"onTimeout": info.on_timeout, "autoResume": True},
         "allowInternetAccess": None if info.internet else False,
         "pausedRetentionSeconds": None,
-        "expiresAt": None,
+        "expiresAt": timestamp(info.lifetime_ends) if info.lifetime_ends else None,
     }
 
 
@@ -193,6 +194,7 @@ async def _create(request: Request) -> Response:
         timeout=given.timeout,
         on_timeout="pause" if given.auto_pause else "kill",
     )
+    note_access(request.scope, caller_of(request).session.account, info.id)
     return answer(_with_access(request, info), 201)
 
 
