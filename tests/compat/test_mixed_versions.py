@@ -97,6 +97,13 @@ async def test_feature_is_refused_through_either_node_until_the_release_without_
                 refusal = pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}")
                 with refusal if version < 12 else contextlib.nullcontext():
                     await submit
+            with pytest.raises(WetwareError, match=f"needs wetware 0.4.*upgrade {old.peer}"):
+                await TokenAdmin(await client.reached()).set_template(
+                    "brief", {"accounts": "all", "max_lifetime": 9}
+                )
+        async with client_of(old, tmp_path) as client:
+            with pytest.raises(WetwareError, match=r"secrets need wetware 0\.4"):
+                await TokenAdmin(await client.reached()).secrets(str(old.peer)).names()
         assert old.stop() == 0
         new.event("left", peer=old.peer)
         async with client_of(new, tmp_path) as client:

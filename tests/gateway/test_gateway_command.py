@@ -64,6 +64,33 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
         assert "Traceback" not in third.log()
 
 
+def test_operator_sets_a_secret_for_a_token_and_all_processes_log_its_account(
+    fleet, tmp_path, real_processes
+):
+    with gateway_process(fleet.env, "--processes", 2, "--access-log", log := tmp_path / "log") as gateway:
+        made = ask(fleet, "token", "create", "team")
+        account = "--account", made["account"]
+        template = b'accounts = "all"\nsecrets = { A = "mail" }'
+        fleet.ww("template", "set", "default", "-", stdin=template, code=0)
+        fleet.ww("secret", "set", "mail", *account, stdin=b"hush\n", code=0)
+        assert ask(fleet, "secret", "ls", *account)["secrets"] == ["mail"]
+        block_until(lambda: "hush" in run_code(gateway.url, made["token"]).text)
+        assert "hush" not in run_code(gateway.url, gateway.environment["E2B_API_KEY"]).text
+        assert ask(fleet, "secret", "rm", "mail", "none", *account, code=127)["removed"] == ["mail"]
+        assert ask(fleet, "secret", "ls", *account)["secrets"] == []
+        with ThreadPoolExecutor(4) as pool:  # each request has a new connection, and so the next process
+            options = {
+                "headers": {"x-api-key": made["token"]},
+                "timeout": 280,
+                "trust_env": False,
+                "verify": False,
+            }
+            list(pool.map(lambda _: httpx2.get(f"{gateway.url}/v1/ping", **options), range(40)))
+    lines = [json.loads(each) for each in log.read_text().splitlines()]
+    assert [each["account"] for each in lines if each["route"] == "/v1/ping"] == [made["account"]] * 40
+    assert b"change --access-log" in fleet.ww("gateway", "--access-log", tmp_path / "a/b", code=1).stderr
+
+
 def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node(fleet):
     with gateway_process(fleet.env, "--installable", "*", "--public-ports"):
         fleet.ww("template", "set", "stored", "-", stdin=b'accounts = "all"', code=0)

@@ -86,6 +86,32 @@ async def test_only_hashes_are_stored_where_only_operators_write(world):
         await world.admin.create_token("one", "eve")
 
 
+async def test_administrator_sets_a_secret_for_one_account_only(world):
+    ada, bob = await world.session_of("ada"), await world.session_of("bob")
+    await world.admin.set_template("mail", {**SHARED, "secrets": {"KEY": "mail"}})
+    await world.admin.secrets("ada").set("mail", "hush")
+    assert [await world.admin.secrets(name).names() for name in ("ada", "bob")] == [["mail"], []]
+    box = ada.sandboxes[(await ada.sandboxes.create("mail")).id]
+    assert (await box.run("import os; os.environ['KEY']")).value == "hush"
+    with pytest.raises(WetwareError, match=f"no secret 'mail'.*--account {bob.account}"):
+        await bob.sandboxes.create("mail")
+    with pytest.raises(NotPermittedError):
+        await bob.call("set_secret", account="ada", name="mail", value="forged")
+    for account, name, value, problem in [
+        ("gateway", "mail", "x", "has no token"),
+        ("", "mail", "x", "nor a name"),
+        ("bob", f"../{ada.account}/mail", "x", "invalid secret name"),
+        ("bob", "mail", "\0", "invalid secret value"),
+    ]:
+        with pytest.raises(LocalError, match=problem):
+            await world.admin.secrets(account).set(name, value)
+    await world.admin.secrets("bob").remove("mail")
+    assert await world.admin.secrets(ada.account).names() == ["mail"]
+    world.cluster.use_policy(world.policy(operator='grant = "tenant"'))
+    with pytest.raises(WetwareError):
+        await world.admin.secrets("ada").remove("mail")
+
+
 async def test_key_of_a_gateway_reaches_nothing_without_a_token(world):
     token = await world.admin.create_token("one", "ada")
     assert [extra.name for extra in world.gateway.session.extra] == ["gateway"]

@@ -8,7 +8,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.runtime import Server
 from wetware.cluster.keys.key_file import ephemeral_key
-from wetware.errors import RemoteError
+from wetware.errors import LocalError, RemoteError
 from wetware.kept.client import KeptSandboxes
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.sandbox_capnp import Ports
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.schema.gateway_capnp import Gateway
     from wetware.tokens.template_users import TemplateUser
 
-__all__ = ["GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient"]
+__all__ = ["AccountSecrets", "GatewayReport", "NewToken", "RunOutcome", "TokenAdmin", "TokenClient"]
 
 _INVALID: Final = "the token is unknown or revoked, or its account is denied: ask the operator for a new one"
 _PRIVATE: Final = (
@@ -124,6 +124,32 @@ class TokenClient:
         return await call_method(self._methods, method, **arguments)
 
 
+class AccountSecrets:
+    """An administrator's access to the secrets of a token's account. The methods are those of `Secrets`."""
+
+    def __init__(self, methods: HostObject, account: str) -> None:
+        self._methods = methods
+        self._account = account
+
+    async def set(self, name: str, value: str) -> None:
+        """Create or replace a secret."""
+        await self._call("set_secret", name=name, value=value)
+
+    async def names(self) -> list[str]:
+        """Return the names of the secrets, sorted."""
+        return cast("list[str]", await self._call("secret_names"))
+
+    async def remove(self, name: str) -> None:
+        """Remove a secret if it exists."""
+        await self._call("remove_secret", name=name)
+
+    async def _call(self, method: str, **arguments: str) -> object:
+        try:
+            return await call_method(self._methods, method, account=self._account, **arguments)
+        except NotPermittedError:  # the method is missing
+            raise LocalError("another account's secrets need wetware 0.4: upgrade the node") from None
+
+
 class TokenAdmin:
     """Manages tokens and templates. Raises `LocalError` if the account lacks the grant `gateway:admin`."""
 
@@ -169,6 +195,10 @@ class TokenAdmin:
     async def template_users(self) -> list[TemplateUser]:
         """Return all sandboxes by account and template. A node of 0.2.0 raises `NotPermittedError`."""
         return cast("list[TemplateUser]", await call_method(self._methods, "template_users"))
+
+    def secrets(self, account: str) -> AccountSecrets:
+        """Return the secrets of an account, given by its peer id or name."""
+        return AccountSecrets(self._methods, account)
 
     async def accept_volume(self, old: str, new: str) -> None:
         """Make saved state that needs one directory resume on another, given their identities."""

@@ -38,6 +38,7 @@ from wetware.tokens.session import TokenSession, wait_until_revoked
 from wetware.tokens.stalls import RunningClock
 from wetware.tokens.template_users import template_users
 from wetware.tokens.work import TokenWork
+from wetware.work.secrets import Secrets
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -319,17 +320,23 @@ class TokenService:
             "remove_template": self._remove_template,
             "template_users": self._template_users,
             "gateways": self._gateways,
+            "set_secret": self._set_secret,
+            "secret_names": self._secret_names,
+            "remove_secret": self._remove_secret,
             "accept_volume": self._work.volume_bindings().accept,
         }
 
-    async def _add_token(self, name: str, account: str, digest: str, verifier: str) -> str:
+    def _peer_of(self, account: str) -> PeerId:
         try:
-            peer = self._policy.names.get(account) or PeerId.parse(account)
+            return self._policy.names.get(account) or PeerId.parse(account)
         except LocalError:
             raise LocalError(
                 f"the account {account!r:.80} is neither a peer id nor a name in this node's policy: "
                 "copy it from `ww token ls`, or choose another node with --ns or --peer"
             ) from None
+
+    async def _add_token(self, name: str, account: str, digest: str, verifier: str) -> str:
+        peer = self._peer_of(account)
         if self._policy.grant_of(peer) is None:
             raise LocalError(f"the policy does not admit the account {peer}: choose one with --account")
         if not re.fullmatch(r"[0-9a-f]{64}", digest):
@@ -354,6 +361,21 @@ class TokenService:
         existed = await self.registry.remove_template(name)
         await self.reference_directories()
         return existed
+
+    def _secrets_of(self, account: str) -> Secrets:
+        return Secrets.at(self._work.secrets.for_account(self._peer_of(account)))
+
+    async def _set_secret(self, account: str, name: str, value: str) -> None:
+        peer = str(self._peer_of(account))
+        if all(each.account != peer for each in await self.registry.tokens()):  # a mistake would go unnoticed
+            raise LocalError(f"the account {peer} has no token: copy an account from `ww token ls`")
+        await self._secrets_of(account).set(name, value)
+
+    async def _secret_names(self, account: str) -> object:
+        return await self._secrets_of(account).names()
+
+    async def _remove_secret(self, account: str, name: str) -> None:
+        await self._secrets_of(account).remove(name)
 
     async def _templates(self) -> object:
         return await self.registry.templates()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeVar, Unpack
 
 import click
 
@@ -13,14 +13,26 @@ from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_query
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.gateway.operator import ClientOptions, administer
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import Block, SilentResult, Table
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+    from wetware.tokens.client import AccountSecrets
+    from wetware.work.secrets import Secrets
 
 __all__ = ["SecretNames", "ls", "rm", "secret", "set_"]
+
+_T = TypeVar("_T")
+
+_account_option: Final = click.option(
+    "--account",
+    metavar="ACCOUNT",
+    help="Use the secrets of a token's account, by its peer id or name. Needs the grant gateway:admin.",
+)
 
 
 class _Commands(LazyGroup):
@@ -36,6 +48,24 @@ def secret() -> None:
     """Manage encrypted values that jobs and services receive by name (docs/guides/secrets.md)."""
 
 
+def _ask(
+    request: Callable[[Secrets | AccountSecrets], Awaitable[_T]],
+    account: str | None,
+    options: ClientOptions,
+    *,
+    writes: bool,
+) -> _T:
+    """Run a request on the secrets of this account, or as an administrator on those of `account`."""
+    if account is not None:
+        return administer(options, lambda admin: request(admin.secrets(account)), writes=writes)
+
+    async def send() -> _T:
+        async with cluster_query(reconnect=True, writes=writes, **options) as client:
+            return await request(client.secrets)
+
+    return asyncio.run(send())
+
+
 def _read_secret_value(name: str) -> str:
     if sys.stdin is not None and sys.stdin.isatty():
         return str(click.prompt(f"value of {name}", hide_input=True, err=True))
@@ -45,9 +75,10 @@ def _read_secret_value(name: str) -> str:
 
 @click.command("set", short_help="Store a secret.", epilog="Example: ww secret set mail < token.txt")
 @click.argument("name")
+@_account_option
 @client_options
 @json_option
-def set_(*, name: str, **options: Any) -> SilentResult:
+def set_(*, name: str, account: str | None, **options: Unpack[ClientOptions]) -> SilentResult:
     """Store standard input, without its final newline, as the secret NAME.
 
     On a terminal, prompt for the value.
@@ -59,12 +90,7 @@ def set_(*, name: str, **options: Any) -> SilentResult:
         raise click.UsageError(f"the value of {name} is empty: give it on standard input")
     if value != value.strip():
         note(f"the value of {name} starts or ends with whitespace or an empty line, which is stored with it")
-
-    async def store() -> None:
-        async with cluster_query(reconnect=True, writes=True, **options) as client:
-            await client.secrets.set(name, value)
-
-    asyncio.run(store())
+    _ask(lambda secrets: secrets.set(name, value), account, options, writes=True)
     return SilentResult()
 
 
@@ -90,16 +116,12 @@ class SecretNames:
 
 
 @click.command(short_help="List the names of secrets.", epilog="Example: ww secret ls")
+@_account_option
 @client_options
 @json_option
-def ls(**options: Any) -> SecretNames:
+def ls(*, account: str | None, **options: Unpack[ClientOptions]) -> SecretNames:
     """List the names of this account's secrets. No command shows a value."""
-
-    async def fetch() -> SecretNames:
-        async with cluster_query(reconnect=True, **options) as client:
-            return SecretNames(await client.secrets.names())
-
-    return asyncio.run(fetch())
+    return SecretNames(_ask(lambda secrets: secrets.names(), account, options, writes=False))
 
 
 class RemovedSecrets(Removal):
@@ -110,17 +132,17 @@ class RemovedSecrets(Removal):
 
 @click.command(short_help="Remove secrets.", epilog="Example: ww secret rm mail")
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@_account_option
 @client_options
 @json_option
-def rm(*, names: tuple[str, ...], **options: Any) -> RemovedSecrets:
+def rm(*, names: tuple[str, ...], account: str | None, **options: Unpack[ClientOptions]) -> RemovedSecrets:
     """Remove secrets. Jobs and services that are already running keep the values that they received."""
 
-    async def remove() -> RemovedSecrets:
-        async with cluster_query(reconnect=True, writes=True, **options) as client:
-            existing = await client.secrets.names()
-            found = [name for name in names if name in existing]
-            for name in found:
-                await client.secrets.remove(name)
-            return RemovedSecrets(found, [name for name in names if name not in existing])
+    async def remove(secrets: Secrets | AccountSecrets) -> RemovedSecrets:
+        existing = await secrets.names()
+        found = [name for name in names if name in existing]
+        for name in found:
+            await secrets.remove(name)
+        return RemovedSecrets(found, [name for name in names if name not in existing])
 
-    return asyncio.run(remove())
+    return _ask(remove, account, options, writes=True)

@@ -17,7 +17,7 @@ from wetware.wasm.limits import Limits
 from wetware.work.core.records import READ_ONLY_SUFFIX
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
-from wetware.work.node.secret_store import SECRETS_GRANT
+from wetware.work.node.secret_store import SECRETS_GRANT, describe_missing
 from wetware.work.stored_spec import check_stored_values
 
 if TYPE_CHECKING:
@@ -159,9 +159,7 @@ class AdmissionControl:
             for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
                 for name in names.values():
                     if not await self._accounts.has_secret(account, name):
-                        return (
-                            f"there is no secret {name!r}: set it with `ww secret set {name}` as this account"
-                        )
+                        return describe_missing(account, name)
         except (RefusedError, LocalError) as error:
             return str(error)
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # the account wrote the spec

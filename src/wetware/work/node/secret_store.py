@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from wetware.kv.server import StoreService
     from wetware.services.blobs.server import NodeBlobs
 
-__all__ = ["SECRETS_GRANT", "SecretStore", "check_name"]
+__all__ = ["SECRETS_GRANT", "SecretStore", "check_name", "describe_missing"]
 
 SECRETS_GRANT: Final = "secrets"
 """The name of the grant and of the session capability that give access to an account's secrets."""
@@ -95,6 +95,14 @@ def check_name(name: object) -> None:
     """
     if not isinstance(name, str) or not _SECRET_NAME_PATTERN.fullmatch(name):
         raise LocalError("invalid secret name: use 1 to 100 letters, digits, dots, hyphens or underscores")
+
+
+def describe_missing(account: object, name: str) -> str:
+    """Say that an account lacks a secret, and who can set it."""
+    return (
+        f"there is no secret {name!r}: set it with `ww secret set {name}` as this account; "
+        f"for a token, an administrator adds `--account {account}`"
+    )
 
 
 class SecretStore:
@@ -211,7 +219,7 @@ class SecretStore:
                 tried, found = found, await records.get(name)
                 if found == tried:  # otherwise the secret was replaced meanwhile, and its blob deleted
                     raise
-        raise RemoteError(f"there is no secret {name!r}: set it with `ww secret set {name}` as this account")
+        raise RemoteError(describe_missing(account, name))
 
     def _blobs_of(self, account: str) -> Blobs:
         # `shared`, because nodes of earlier versions do not report who holds a blob
