@@ -216,7 +216,7 @@ async def test_no_e2b_route_reaches_the_sandbox_of_another_account(gateway):
                 min(route.methods), f"{route.path}?path=a", content=body, headers=headers
             )
             assert b"The sandbox was not found" in response.content, route.path
-        assert (len(managing), len(using)) == (9, 15)
+        assert (len(managing), len(using)) == (9, 16)
         assert [(await other.get(path)).json() for path in ("/sandboxes", "/v2/sandboxes")] == [[], []]
         assert (await own.get("/files?path=a", headers={"host": f"49983-{sandbox}.localhost"})).text == "mine"
 

@@ -90,7 +90,10 @@ def test_reference_table_matches_the_code():
 
 
 def test_table_has_exactly_the_options_that_some_path_accepts():
-    assert set().union(*KINDS.values()) - {"patience", "accounts", "idle", "where"} == OPTIONS.keys()
+    assert (
+        set().union(*KINDS.values()) - {"patience", "accounts", "idle", "max_lifetime", "where"}
+        == OPTIONS.keys()
+    )
 
 
 @pytest.mark.parametrize("value", [8080, None, b"hidden", "hidden\0", "hidden\udc80"])
