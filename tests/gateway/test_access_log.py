@@ -1,6 +1,7 @@
 """The gateway's access log."""
 
 import json
+import math
 
 from gateways import running_gateway
 from guests_fixtures import PYTHON_GUESTS
@@ -57,3 +58,19 @@ async def test_access_log_can_be_rotated_and_its_failure_is_reported_once(tmp_pa
         await http.get("/v1/ping")
         await until(lambda: log.exists() and "/v1/ping" in log.read_text())
     assert caplog.text.count("missing from the access log") == 1
+
+
+async def test_strangers_add_few_lines_and_the_rest_is_counted(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.gateway.access_log.MAX_REFUSALS", 2)
+    monkeypatch.setattr("wetware.gateway.access_log.REFUSAL_PERIOD", math.inf)
+    log = tmp_path / "access.log"
+    async with running_gateway(tmp_path, access_log=log) as gateway, gateway.client() as http:
+        for _ in range(5):
+            await http.get("/v1/ping", headers={"x-api-key": "wrong"})
+        await http.post("/sandboxes/pause/pause")
+        lines = await lines_of(log, 3)
+    assert [(each["route"], each["skipped"]) for each in lines] == [
+        (None, 0),
+        (None, 0),
+        ("/sandboxes/{sandbox_id}/pause", 3),
+    ]

@@ -1,11 +1,15 @@
 """Terminals on pipes, and the features that are refused by name, through E2B's client."""
 
 import asyncio
+import shlex
+import signal
 
 import pytest
 from gateways import client_environment
 
+from wetware import AsyncSandbox
 from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.sandbox_access import TERMINAL_COMMAND
 
 pytestmark = [
     pytest.mark.slow,
@@ -77,6 +81,11 @@ enter("kill $!; wait $!; echo =$?\n", "=143\r\n", "ready> ")
 same([box.files.exists("first"), box.files.exists("second")], [False, False])
 enter("echo =$((A+4)); sleep 1000\n", "=5\r\n")
 enter("\x03echo =$((A+5))\n", "=6\r\n", "ready> ")
+enter("echo =$((A+7)); sleep 1000\n", "=8\r\n")
+with raises(Exception, "(?i)time"):  # more than the input holds
+    box.pty.send_stdin(shell.pid, b"touch third\n" * 100_000, request_timeout=1)
+enter("\x03echo =$((A+8))\n", "=9\r\n", "ready> ")
+assert not box.files.exists("third")
 enter("half a line", "half a line")
 enter("\x03echo =$((A+6))\n", "=7\r\n", "ready> ")
 
@@ -130,6 +139,19 @@ async def run(gateway, script, template):
 @pytest.mark.parametrize("template", ["default", "isolated"])
 async def test_terminal_has_prompts_keys_and_reconnection(gateway, template):
     await run(gateway, TERMINAL, template)
+
+
+async def test_signal_without_a_key_discards_no_input():
+    async with AsyncSandbox() as box:
+        script = "trap 'echo caught; exit' INT; echo ready; read line"
+        inner = f"trap : INT; bash -c {shlex.quote(script)}; read line; echo $line"
+        command = await box.commands.start([TERMINAL_COMMAND, "bash", "-c", inner], stdin=True)
+        output = aiter(command)
+        assert (await anext(output))[0] == b"ready\n"
+        await command.signal(signal.SIGINT)
+        assert (await anext(output))[0] == b"caught\n"
+        await command.write(b"kept\n")
+        assert (await anext(output))[0] == b"kept\n"
 
 
 async def test_client_learns_the_name_of_each_missing_feature(gateway):

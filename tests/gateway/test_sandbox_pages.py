@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import hashlib
+import json
 import os
 import socket
 from types import SimpleNamespace
@@ -383,3 +384,14 @@ async def test_browser_shows_a_page_that_can_read_neither_the_api_nor_another_sa
                         f"version {number}.{step}", "BY SOCKET", "fulfilled" + ",rejected" * 3
                     )
         await own.kill()
+
+
+async def test_access_log_has_the_owner_and_port_of_a_visit_but_not_its_path(gateway, site, tmp_path):
+    log = tmp_path / "access.log"
+    async with second_gateway(gateway, access_log=log) as server:
+        async with raw(server, site, "/private-path", "connection: close") as (reader, _):
+            status_line = await rest_of(reader)
+        await until(log.read_text)
+    line = json.loads(log.read_text())
+    assert [line[name] for name in ("account", "sandbox", "port")] == [gateway.account, site.id[:8], 8000]
+    assert (line["route"], line["status"]) == (None, int(status_line.split()[1]))

@@ -4,6 +4,7 @@ Invariants:
 
 1. A line has no text that a client has chosen: no header, host name, query or parameter. So it has no token.
 2. A line is appended with one write, so the lines of several processes do not mix.
+3. Requests that no quota has admitted add a bounded number of lines per second.
 
 Tests: `tests/gateway/test_access_log.py`.
 """
@@ -32,7 +33,11 @@ log: Final = logging.getLogger("wetware.gateway")
 
 LOGGED_ID_LENGTH: Final = 8
 """The whole id of a sandbox with public ports would open them."""
+MAX_REFUSALS: Final = 20
+"""Per `REFUSAL_PERIOD`. Without it, a stranger could fill the disk."""
+REFUSAL_PERIOD: Final = 1.0
 _SCOPE_KEY: Final = "wetware.access"
+_OVER_QUOTA: Final = 413, 429, 503
 _SANDBOX_ID: Final = re.compile(f"[0-9a-f]{{{ID_LENGTH}}}")
 _OPEN_FLAGS: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK
 
@@ -57,6 +62,9 @@ class AccessLog:
         self._app = app
         self._path = path
         self._is_failing = False
+        self._period_ends = 0.0
+        self._refusals = 0  # in this period
+        self._skipped = 0  # since the last line
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request, and log it."""
@@ -71,7 +79,20 @@ class AccessLog:
         try:
             await self._app(scope, receive, send_and_note)
         finally:
-            self._write(_entry(scope, status, time.monotonic() - began))
+            entry = _entry(scope, status, time.monotonic() - began)
+            if (entry["account"] is None or status in _OVER_QUOTA) and not self._count_refusal():
+                self._skipped += 1
+            else:
+                self._write({**entry, "skipped": self._skipped})
+                self._skipped = 0
+
+    def _count_refusal(self) -> bool:
+        """Return whether this period has room for another line about a refusal."""
+        if (now := time.monotonic()) >= self._period_ends:
+            self._period_ends = now + REFUSAL_PERIOD
+            self._refusals = 0
+        self._refusals += 1
+        return self._refusals <= MAX_REFUSALS
 
     def _write(self, entry: dict[str, object]) -> None:
         try:
@@ -86,7 +107,8 @@ class AccessLog:
 
 def _entry(scope: Scope, status: int, seconds: float) -> dict[str, object]:
     account, sandbox, port = scope.get(_SCOPE_KEY, ("", "", 0))
-    sandbox = sandbox or scope.get("path_params", {}).get("sandbox_id", "")
+    parameters = scope.get("path_params", {})
+    sandbox = sandbox or parameters.get("sandbox_id") or parameters.get("sandbox", "")
     return {
         "time": datetime.now(UTC).isoformat(timespec="milliseconds"),
         "client": scope["client"][0] if scope.get("client") else None,
@@ -94,19 +116,10 @@ def _entry(scope: Scope, status: int, seconds: float) -> dict[str, object]:
         "sandbox": sandbox[:LOGGED_ID_LENGTH] if _SANDBOX_ID.fullmatch(sandbox) else None,
         "port": port or None,
         "method": scope.get("method"),  # the parser accepts only a fixed list
-        "route": _route_of(scope),
+        "route": getattr(scope.get("route"), "path_format", None),  # with the names of its parameters
         "status": status,
         "seconds": round(seconds, 3),
     }
-
-
-def _route_of(scope: Scope) -> str | None:
-    """Return the path with the names of its parameters instead of their values; None without a route."""
-    segments = scope["path"].split("/")
-    names = {value: f"{{{name}}}" for name, value in scope.get("path_params", {}).items() if value}
-    if "endpoint" not in scope or not names.keys() <= set(segments):
-        return None
-    return "/".join(names.get(each, each) for each in segments)
 
 
 def _append(path: Path, line: bytes) -> None:

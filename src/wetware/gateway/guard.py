@@ -161,6 +161,7 @@ class Guard:
     ) -> None:
         credential, settings = visitor_credential_of(headers, sandbox), self._settings
         session = await self._sessions.get(credential)
+        note_access(scope, session.account, sandbox, port)
         payer = credential.token or session.account  # strangers cannot lock out those with a traffic token
         charge = self._visitors.charge_for(payer)
         scope[SCOPE_KEY] = Caller(credential, session, sandbox, port, settings, charge)

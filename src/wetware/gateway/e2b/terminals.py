@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import posixpath
 import re
-import signal
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.sandbox_access import INTERRUPT_KEY, TERMINAL_COMMAND
+from wetware.base.uninterrupted import uninterrupted
+from wetware.wasm.sandbox_access import INTERRUPT_KEY, INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
 
 if TYPE_CHECKING:
     from wetware.kept.client import KeptSandbox
@@ -48,6 +48,10 @@ async def type_keys(command: Command, keys: bytes) -> None:
     # All that precedes the last Ctrl-C would be discarded, or interrupted at a random point.
     _, interrupt, rest = re.sub(rb"\r\n?", b"\n", keys).rpartition(INTERRUPT_KEY)
     if interrupt:
-        await command.write(interrupt)
-        await command.signal(signal.SIGINT)
+        await uninterrupted(_interrupt(command))  # after a signal without its key, all input would be lost
     await command.write(rest)
+
+
+async def _interrupt(command: Command) -> None:
+    await command.signal(INTERRUPT_KEY_SIGNAL)  # first, because the key waits while the input is full
+    await command.write(INTERRUPT_KEY)

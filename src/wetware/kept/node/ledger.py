@@ -77,6 +77,7 @@ _HOLDER_PREFIX: Final = "kept/holder/"
 KEY_PREFIXES: Final = (RECORD_PREFIX, _HOLDER_PREFIX, STATE_PREFIX)
 _OLD_TEXTS: Final = {"notice": False, "warning": True}
 """The fields of release 0.2.0, and whether each has the warnings."""
+_UNSET_IS_OMITTED: Final = "public", "lifetime", "lifetime_ends", "lifetime_ends_at_uptime"
 _RETRY_SECONDS: Final = 1.0
 _FILES_ONLY_SECONDS: Final = 10.0
 """The end of a stop, in which a sandbox that could not be saved whole tries to save its files."""
@@ -193,6 +194,9 @@ class Record(SandboxOptions):
     def encode(self) -> bytes:
         content = {**self.later_fields, **vars(self)}
         del content["later_fields"]
+        for name in _UNSET_IS_OMITTED:  # or an account's existing records would outgrow its limit
+            if not content[name]:
+                del content[name]
         content["losses"] = self.losses.to_json()
         for name, warnings in _OLD_TEXTS.items():
             content[name] = notice_of(self.losses.for_old_peers(warnings=warnings))

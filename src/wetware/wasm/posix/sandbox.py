@@ -33,7 +33,7 @@ from wetware.wasm.posix.sandbox_files import SandboxFiles
 from wetware.wasm.posix.terminal_input import TerminalInput
 from wetware.wasm.posix.tree_usage import TreeUsage
 from wetware.wasm.python.program import PythonProgram
-from wetware.wasm.sandbox_access import TERMINAL_COMMAND
+from wetware.wasm.sandbox_access import INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.file_types import FileError
 
@@ -199,12 +199,14 @@ class Sandbox:
         In a terminal, SIGINT spares the background jobs.
         """
         with self.lock:
-            if signal == SIGINT and (first := self.find(pid)) is not None and first.terminal is not None:
-                first.terminal.on_interrupt()
+            first = self.find(pid) if signal in (SIGINT, INTERRUPT_KEY_SIGNAL) else None
+            if first is not None and first.terminal is not None:
+                if signal == INTERRUPT_KEY_SIGNAL:
+                    first.terminal.on_interrupt()
                 members = [
                     each.member for each in self._processes.values() if each.terminal is first.terminal
                 ]
-                self.perform(self.tree.signal(members, signal))
+                self.perform(self.tree.signal(members, SIGINT))
             else:
                 self.perform(self.tree.signal_job(pid, signal))
 

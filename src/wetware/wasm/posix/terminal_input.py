@@ -27,7 +27,7 @@ class TerminalInput:
     """Passes on one line at a time, so that a program leaves the later ones to the shell.
 
     Ctrl-D at the start of a line ends a single read. Ctrl-C discards the unread input before it. The
-    writer follows each Ctrl-C with SIGINT, which can overtake the key on the way to a worker.
+    writer pairs each Ctrl-C with `INTERRUPT_KEY_SIGNAL`. Either can arrive first at a worker.
     """
 
     def __init__(self, source: Input) -> None:
@@ -38,7 +38,7 @@ class TerminalInput:
         self._late_interrupts = 0  # the signals, less the keys
 
     def on_interrupt(self) -> None:
-        """Note a SIGINT. If its key has yet to arrive, discard all input until then."""
+        """Note the signal of a Ctrl-C. If its key has yet to arrive, discard all input until then."""
         self._late_interrupts += 1
         if self._late_interrupts > 0:
             self._typed.clear()
