@@ -145,7 +145,7 @@ async def test_signal_without_a_key_discards_no_input():
     async with AsyncSandbox() as box:
         script = "trap 'echo caught; exit' INT; echo ready; read line"
         inner = f"trap : INT; bash -c {shlex.quote(script)}; read line; echo $line"
-        command = await box.commands.start([TERMINAL_COMMAND, "bash", "-c", inner], stdin=True)
+        command = await box.commands.start([TERMINAL_COMMAND, "bash", "-c", inner])
         output = aiter(command)
         assert (await anext(output))[0] == b"ready\n"
         await command.signal(signal.SIGINT)

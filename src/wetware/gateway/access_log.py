@@ -116,10 +116,21 @@ def _entry(scope: Scope, status: int, seconds: float) -> dict[str, object]:
         "sandbox": sandbox[:LOGGED_ID_LENGTH] if _SANDBOX_ID.fullmatch(sandbox) else None,
         "port": port or None,
         "method": scope.get("method"),  # the parser accepts only a fixed list
-        "route": getattr(scope.get("route"), "path_format", None),  # with the names of its parameters
+        "route": _route_of(scope),
         "status": status,
         "seconds": round(seconds, 3),
     }
+
+
+def _route_of(scope: Scope) -> str | None:
+    """Return the path with the names of its parameters instead of their values; None without a route."""
+    if isinstance(pattern := getattr(scope.get("route"), "path_format", None), str):
+        return pattern
+    segments = scope["path"].split("/")  # FastAPI does not name its plain routes
+    names = {value: f"{{{name}}}" for name, value in scope.get("path_params", {}).items() if value}
+    if "endpoint" not in scope or not names.keys() <= set(segments):
+        return None
+    return "/".join(names.get(each, each) for each in segments)
 
 
 def _append(path: Path, line: bytes) -> None:

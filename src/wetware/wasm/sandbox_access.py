@@ -42,7 +42,7 @@ PORT_PART_BYTES: Final = 64 << 10
 TERMINAL_COMMAND: Final = "ww-terminal"
 """The host's command that runs its arguments with keys as stdin, and one output. Older nodes lack it."""
 INTERRUPT_KEY: Final = b"\x03"
-INTERRUPT_KEY_SIGNAL: Final = 64
+INTERRUPT_KEY_SIGNAL: Final = 16  # SIGSTKFLT, which Linux does not use
 """A terminal takes it as a SIGINT that an `INTERRUPT_KEY` follows. A plain SIGINT discards no input."""
 END_OF_FILE_KEY: Final = b"\x04"
 
