@@ -1,6 +1,7 @@
 """Settings and fixtures that all tests share."""
 
 import gc
+import logging
 import os
 import signal
 from pathlib import Path
@@ -60,6 +61,15 @@ def node_class():
 def generous_timers():
     """Make the product's timers generous, and provide their real values."""
     return set_timers(TEST_SECONDS)
+
+
+@pytest.fixture(autouse=True)
+def restored_logger():
+    """Undo what a command has done to the logger, or later tests would find warnings in their stderr."""
+    logger = logging.getLogger("wetware")
+    handlers, propagate = list(logger.handlers), logger.propagate
+    yield
+    logger.handlers, logger.propagate = handlers, propagate
 
 
 @pytest.fixture
