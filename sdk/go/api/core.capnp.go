@@ -5503,6 +5503,14 @@ func (s SpawnRequest) SetNeedsMain(v bool) {
 	capnp.Struct(s).SetBit(73, v)
 }
 
+func (s SpawnRequest) LogPipes() bool {
+	return capnp.Struct(s).Bit(74)
+}
+
+func (s SpawnRequest) SetLogPipes(v bool) {
+	capnp.Struct(s).SetBit(74, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
