@@ -206,7 +206,9 @@ class ClusterClient(RemoteWorkMethods):
         from wetware.client.remote import DEFAULT_TIMEOUT_SECONDS, RemoteNode
 
         # A long timeout means that the cluster is slow. A short one only means to fail fast if there is none.
-        return RemoteNode(session, timeout=max(DEFAULT_TIMEOUT_SECONDS, self._timeout))
+        node = RemoteNode(session, timeout=max(DEFAULT_TIMEOUT_SECONDS, self._timeout))
+        node.output_owner = self
+        return node
 
     async def _wait_connected(self) -> None:
         """Wait until this client is connected to a node. Raises the same errors as the method `reached`."""
@@ -598,4 +600,4 @@ async def connect(
                 yield client
             finally:
                 if "wetware.spawn.output_copy" in sys.modules:  # most commands never load it
-                    await sys.modules["wetware.spawn.output_copy"].finish_copying()
+                    await sys.modules["wetware.spawn.output_copy"].finish_copying(client)

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from wetware.base.escape_filter import MAX_SEQUENCE_LENGTH, EscapeFilter
 from wetware.cli.render import escape_controls
-from wetware.cli.terminal import MAX_SEQUENCE_LENGTH, EscapeFilter
 
 FORBIDDEN = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 

@@ -323,6 +323,40 @@ async def test_remote_output_is_inherited_whole_and_stays_in_the_log(cluster, ca
     assert capsys.readouterr().out == shouted(3000)
 
 
+async def test_pipe_beside_an_inherited_stream_keeps_only_unread_bytes(cluster):
+    there = (await cluster.login("ada")).node
+    async with await there.actor(Room, stdout="pipe") as room:
+        await room.shout(0)
+        assert await process_of(room).stdout.read(4) == b"last"
+        assert (await process_of(room).log())[1] == b""
+
+
+async def test_output_is_still_copied_after_a_snippets_asyncio_run(cluster):
+    source = f"""
+import asyncio, contextlib, wetware, wetware.guest
+
+class Loud:
+    def shout(self):
+        print("hello")
+        raise SystemExit(0)
+
+async def start():
+    async with wetware.guest.connect() as host:
+        return await host.actor(Loud, node={str(cluster.clusters[1].me)!r})
+
+async def shout(loud):
+    with contextlib.suppress(wetware.BrokenError):
+        await loud.shout()
+    await wetware.process_of(loud).wait()
+
+asyncio.run(shout(asyncio.run(start())))
+"""
+    there = (await cluster.login("ada")).node
+    result = await there.run(source, executor="cluster", timeout=120)
+    assert result.ok, result.stderr
+    assert result.stdout == "hello\n"
+
+
 async def test_client_copies_the_last_output_before_it_disconnects(cluster, capsys):
     address, key = cluster.clusters[0].address, cluster.keys["ada"]
     async with wetware.connect(address, runtime=cluster.place.runtime, key=key) as client:

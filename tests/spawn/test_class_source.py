@@ -4,6 +4,7 @@ import importlib
 import subprocess
 import sys
 import textwrap
+from pathlib import Path
 
 import pytest
 
@@ -163,6 +164,57 @@ def test_what_cannot_be_sent_is_named_with_its_user(reduce, line, problem):
     source = f"{line}\ndef helper(): return thing\nclass Room:\n    def get(self): return helper()"
     with pytest.raises(LocalError, match=f"cannot send 'thing', which helper uses, because {problem}"):
         reduce(source, shop_lib="")
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "N = []\ndef register(kind): N.append(kind.__name__); return kind\n@register\nclass Room: pass",
+        "N = []\ndef tag(x):\n def add(c): N.append(x); return c\n return add\n@tag('a')\nclass Room: pass",
+        "N = []\ndef into(x):\n def add(c): x.append(1); return c\n return add\n@into(N)\nclass Room: pass",
+        "N = 0\nclass Base:\n def __init_subclass__(cls):\n  global N\n  N += 1\nclass Room(Base): pass",
+        "from shop_lib import N\ndef register(kind): N.append(1); return kind\n@register\nclass Room: pass",
+        "N = 5\nclass Room: limit = N\nN = 10",
+        "N = 5\nclass Room:\n def get(self, limit=N): pass\nglobals()['N'] = 10",
+        "N = int('5')\nclass Room: limit = N\ndef main():\n global N\n N = 10\nmain()",
+        "N = [1]\ndef count(): return len(N)\nclass Room: limit = count()\nN.append(2)",
+        "N = [1]\nclass Room: names = N\nN = [2]",
+    ],
+)
+def test_constant_that_would_give_a_definition_another_meaning_is_refused(reduce, source):
+    with pytest.raises(LocalError, match=r"cannot send 'N', which Room uses, because .* change"):
+        reduce(source, shop_lib="N = []")
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "N = 5\nclass Room:\n def get(self): return N\nN = 10",
+        "N = 5\nif N:\n N = 10\nclass Room:\n def get(self, limit=N): return limit",
+        "N = 5\ndef load():\n global N\n N = 10\nload()\nclass Room:\n def get(self, limit=N): return limit",
+        "N = 5\nclass Room:\n def get(self, limit=N): return limit\nif not N:\n N = 10",
+        "N = []\nclass Room:\n names = N\n def get(self): return self.names\nN.append(1)",
+        "N = []\ndef log(f):\n return lambda _: N.append(1) or N\nclass Room:\n @log\n def get(_): return N",
+        "N = []\nclass Base:\n def __init__(_): N.append(1)\nclass Room(Base):\n def get(_): return N",
+    ],
+)
+def test_changed_constant_is_sent_if_the_definitions_keep_their_meaning(reduce, evaluate, source):
+    assert evaluate(reduce(source), "Room().get()") == str(sys.modules["shop_app"].Room().get())
+
+
+def test_edit_has_no_effect_until_the_module_is_reloaded(reduce, evaluate):
+    before = reduce("class Room:\n    def get(self): return 1")
+    assert reduce("class Room:\n    def get(self): return 200") == before
+    reloaded = importlib.reload(sys.modules["shop_app"])
+    assert evaluate(files_for_classes([reloaded.Room], has_packages=False), "Room().get()") == "200"
+
+
+def test_source_that_does_not_match_the_loaded_class_is_refused(reduce):
+    source = "class Other:\n    def get(self): return 1"
+    reduce("from shop_lib import Other\nclass Room: pass", shop_lib=source)
+    Path(sys.modules["shop_lib"].__file__).write_text("\n\n\n" + source)
+    with pytest.raises(LocalError, match=r"cannot send 'Other', .* differs from the loaded code"):
+        files_for_classes([sys.modules["shop_lib"].Other], has_packages=False)
 
 
 def test_installed_package_is_imported_if_there_are_packages(reduce):

@@ -143,7 +143,7 @@ class _OutputStreams:
         self._streams[id(stream)] = stream
         if self._raw or stream.filetype != FILETYPE_CHARACTER_DEVICE:
             return None
-        from wetware.cli.terminal import EscapeFilter
+        from wetware.base.escape_filter import EscapeFilter
 
         return EscapeFilter(sys.stdout.encoding).feed
 

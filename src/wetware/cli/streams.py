@@ -19,7 +19,7 @@ from wetware.admin.command_error import CommandError
 if TYPE_CHECKING:
     from typing import BinaryIO
 
-    from wetware.cli.terminal import EscapeFilter
+    from wetware.base.escape_filter import EscapeFilter
 
 __all__ = ["MAX_LINE_BYTES", "Destination", "escape_filter_for", "write_and_flush"]
 
@@ -33,7 +33,7 @@ def escape_filter_for(stream: BinaryIO) -> EscapeFilter | None:
             return None
     except OSError:
         return None
-    from wetware.cli.terminal import EscapeFilter
+    from wetware.base.escape_filter import EscapeFilter
 
     return EscapeFilter(sys.stdout.encoding)
 

@@ -149,6 +149,7 @@ class RemoteNode(RemoteWorkMethods):
         self.max_deadline = session.local.max_deadline or None
         self.timeout = timeout
         self.through = through
+        self.output_owner: object = None  # see `finish_copying`
         self.name_in_traces = self.name
 
     @property
@@ -376,7 +377,7 @@ class RemoteNode(RemoteWorkMethods):
                     process_info_from_wire(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr)
                 )
             spawned = RemoteProcess(self, begun.process, SpawnResponse.read(begun.started, self.peer))
-            copy_inherited_output(spawned, spec)
+            copy_inherited_output(spawned, spec, self.output_owner)
             if sandbox:
                 spawned.sandbox_capability, spawned.has_fixed_code = begun.sandbox, begun.started.fixed_code
             if (usage := spec.get("usage")) is not None:
@@ -526,7 +527,9 @@ class RemoteNode(RemoteWorkMethods):
         if answer.self_:
             return None
         check_node_version(answer.session)
-        return RemoteNode(answer.session, timeout=self.timeout, through=self.peer)
+        there = RemoteNode(answer.session, timeout=self.timeout, through=self.peer)
+        there.output_owner = self.output_owner
+        return there
 
     @overload
     async def introduce(self, process: RemoteProcess | ProcessClient | Process_Server) -> Client: ...

@@ -65,6 +65,7 @@ from wetware.guest.snippet_code import VALUE_VARIABLE, compile_snippet
 from wetware.guest.snippet_values import plain_fields, typed_fields
 from wetware.guest.typed_snippets import PENDING_VALUES, open_request
 from wetware.spawn.handles import HAS_SENT_HANDLES
+from wetware.spawn.output_copy import copying_tasks
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable
@@ -411,7 +412,7 @@ class SnippetRunner:
         finally:
             self._interruption.stop_watching_for_interrupts(loop)
             if not keep_tasks:
-                _cancel_and_wait(loop, asyncio.all_tasks(loop) - others - self._relay.tasks)
+                _cancel_and_wait(loop, asyncio.all_tasks(loop) - others - self._relay.tasks - copying_tasks())
             asyncio._set_running_loop(running)  # noqa: SLF001 - as above
 
     def resume(self, first: dict[str, Any]) -> None:

@@ -6,6 +6,7 @@ Invariants:
    the error names it and its user.
 2. Each definition keeps its module's name and its line numbers.
 3. Equal source and equal constants give equal files.
+4. A constant is refused if the definitions would do something else with its current value than they did here.
 
 Tests: `tests/spawn/test_class_source.py`.
 """
@@ -21,8 +22,9 @@ from importlib.util import resolve_name
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.spawn.module_source import DEFINITIONS, statements_of
+from wetware.spawn.module_source import DEFINITIONS, own_codes, statements_of
 from wetware.spawn.offered_methods import distribution_of, package_of
+from wetware.spawn.stale_constants import ConstantHistory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -53,6 +55,7 @@ def files_for_classes(classes: Sequence[type], *, has_packages: bool) -> dict[st
     for kind in classes:
         if selection.is_own(kind.__module__, kind.__name__, "the actor"):
             selection.add(kind.__module__, kind.__name__, "the actor")
+    selection.check_constants()
     return selection.files()
 
 
@@ -64,6 +67,8 @@ class _Selection:
         self._has_packages = has_packages
         self._seen: set[tuple[str, str]] = set()
         self._statements: dict[str, list[Statement]] = {}
+        self._constants: list[tuple[str, str]] = []
+        self._definitions: list[tuple[str, str, Statement]] = []
         self._texts: defaultdict[str, defaultdict[tuple[int, int], set[str]]] = defaultdict(
             lambda: defaultdict(set)
         )
@@ -92,15 +97,26 @@ class _Selection:
         if module not in self._statements:
             self._statements[module] = statements_of(sys.modules[module])
         value = variables[name]
+        if (literal := _literal_or_none(value)) is not None:
+            self._constants.append((module, name))
         if self._add_imports(module, name, value, user):
             return
-        if (literal := _literal_or_none(value)) is not None:
+        if literal is not None:
             self._texts[module][_FIRST_LINE].add(f"{name} = {literal}")
         else:
             for statement in self._definition(module, name, value, user):
                 self._select(module, statement, statement.text)
+                self._definitions.append((module, name, statement))
                 for used in sorted(statement.names_read()):
                     self.add(module, used, name)
+
+    def check_constants(self) -> None:
+        """Raise `LocalError` if a selected definition cannot run again with the current constants."""
+        history = ConstantHistory(self._statements)
+        for module, user, statement in self._definitions:
+            for constant in self._constants:
+                if problem := history.problem(module, statement, constant):
+                    raise _refusal(constant[1], user, problem)
 
     def _add_imports(self, module: str, name: str, value: object, user: str) -> bool:
         """Select the imports that have given a name its value. Return whether there are any."""
@@ -126,7 +142,10 @@ class _Selection:
                 chains[-1].append(each)
             elif each.assigns(name):
                 chains.append([each])
-        found = [chain for chain in chains if chain[0].has_code_of(value)] or chains
+        found = [chain for chain in chains if chain[0].has_code_of(value)]
+        if chains and not found and any(code.co_qualname.split(".")[0] == name for code in own_codes(value)):
+            raise _refusal(name, user, "its source differs from the loaded code: restart this program")
+        found = found or chains
         is_stateless = (
             isinstance(value, type)
             or inspect.isfunction(value)

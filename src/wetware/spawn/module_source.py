@@ -8,15 +8,21 @@ import io
 import linecache
 import sys
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, NamedTuple
+from pathlib import PurePath
+from types import FunctionType
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import CodeType, ModuleType
 
-__all__ = ["DEFINITIONS", "Statement", "global_names", "statements_of"]
+__all__ = ["DEFINITIONS", "Statement", "global_names", "own_codes", "statements_of"]
 
 DEFINITIONS: Final = (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
+
+_kept: Final[WeakKeyDictionary[ModuleType, tuple[object, str, tuple[Statement, ...]]]] = WeakKeyDictionary()
+"""Each module's `__spec__`, `__file__` and statements. Running it again replaces one of the first two."""
 
 
 class Statement(NamedTuple):
@@ -69,10 +75,10 @@ class Statement(NamedTuple):
 
     def has_code_of(self, value: object) -> bool:
         """Return whether a function, or a method of a class, was compiled from it."""
-        members = vars(value).values() if isinstance(value, type) else [value]
         lines = range(self.first_line, (self.node.end_lineno or 0) + 1)
-        codes = [inspect.unwrap(each).__code__ for each in members if inspect.isfunction(each)]
-        return any(code.co_filename == self.file and code.co_firstlineno in lines for code in codes)
+        file = PurePath(self.file).name  # cached code may have been compiled in another directory
+        codes = own_codes(value)
+        return any(code.co_firstlineno in lines and PurePath(code.co_filename).name == file for code in codes)
 
     def names_read(self) -> set[str]:
         """Return the global names that it reads, including those in quoted type hints."""
@@ -84,11 +90,27 @@ class Statement(NamedTuple):
         return found
 
 
+def own_codes(value: object) -> list[CodeType]:
+    """Return the code of a function, or of a class's methods, without that of their decorators."""
+    members = vars(value).values() if isinstance(value, type) else [value]
+    kinds = (FunctionType, classmethod, staticmethod)
+    functions = [inspect.unwrap(cast("FunctionType", each)) for each in members if isinstance(each, kinds)]
+    return [each.__code__ for each in functions if inspect.isfunction(each)]
+
+
 def statements_of(module: ModuleType) -> list[Statement]:
-    """Return a module's statements in order. Without a file, those of `python -c` or of all snippets."""
+    """Return a module's statements in order. Without a file, those of `python -c` or of all snippets.
+
+    A file is read once each time its module runs, so later edits have no effect.
+    """
     if file := vars(module).get("__file__"):
-        linecache.checkcache(file)
-        return [*_parsed(file, tuple(linecache.getlines(file, vars(module))))]
+        spec = vars(module).get("__spec__")
+        kept_spec, kept_file, statements = _kept.get(module, (None, "", ()))
+        if not statements or kept_spec is not spec or kept_file is not file:
+            linecache.checkcache(file)
+            statements = _parsed(file, tuple(linecache.getlines(file, vars(module))))
+            _kept[module] = spec, file, statements
+        return [*statements]
     if module.__name__ == "__main__" and sys.argv[:1] == ["-c"] and len(sys.orig_argv) > len(sys.argv):
         command = sys.orig_argv[-len(sys.argv)]
         return [*_parsed("<string>", tuple(io.StringIO(command, None)))]

@@ -141,6 +141,9 @@ def new_spawn_request(
                 "a detached process cannot inherit this program's output: read it with `ww logs`"
             )
         request.log_pipes = True
+        # A pipe that the caller has asked for keeps only its unread bytes.
+        request.retain_stdout = given.get("stdout") not in ("null", "pipe")
+        request.retain_stderr = given.get("stderr") not in ("null", "pipe")
     if given.get("name"):
         request.name = given["name"]
     if given.get("isolation") == "auto":
