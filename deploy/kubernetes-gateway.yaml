@@ -49,7 +49,7 @@ spec:
         - name: gateway
           image: localhost/wetware:0.4.0
           imagePullPolicy: IfNotPresent
-          args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=sandboxes.example.com", "--metrics=*:9100"]
+          args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=example.net", "--metrics=*:9100"]
           env:
             - {name: WW_PRIVATE_VOLUME, value: /data}
             - name: NAMESPACE

@@ -83,7 +83,7 @@ async def test_gateway_of_the_manifests_answers_under_the_names_of_its_service(s
     for host, status in {
         f"wetware-gateway.{NAMESPACE}": 200,
         f"wetware-gateway.{NAMESPACE}.svc.cluster.local": 200,
-        "api.sandboxes.example.com": 200,
+        "api.example.net": 200,
         gateway.address: 200,
         "wetware-gateway.other": 403,
     }.items():
@@ -136,7 +136,7 @@ async def test_unit_of_the_gateway_streams_uploads_and_refuses_behind_nginx(site
     await server.start_unit("wetware-gateway.service")
     assert "E2B_API_KEY" not in site.log("wetware-gateway.service")
     token = (await run_as_in_guide(server, "gateway-deployment.md"))["token"]
-    for name, pem in zip(("chain", "key"), make_certificate("*.sandboxes.example.com"), strict=True):
+    for name, pem in zip(("chain", "key"), make_certificate("*.example.net"), strict=True):
         server.write(f"/etc/nginx/wetware/{name}.pem", pem.decode())
     server.write("/etc/nginx/conf.d/wetware.conf", (DEPLOY / "nginx.conf").read_text())
     server.write("/etc/nginx/nginx.conf", NGINX_MAIN)
@@ -145,13 +145,13 @@ async def test_unit_of_the_gateway_streams_uploads_and_refuses_behind_nginx(site
     site.start("nginx", server.command(*nginx, capabilities="-all,+net_bind_service"))
     url, http = f"https://{server.address}", site.http
     await site.until_ok(f"{url}/health")
-    site.add_names(server.address, api := "api.sandboxes.example.com")
+    site.add_names(server.address, api := "api.example.net")
     server.env = {"SSL_CERT_FILE": "/etc/nginx/wetware/chain.pem"}
     assert await verdicts(server, f"https://{api}", token) == VERDICTS
 
     http.headers = {"host": api, "x-api-key": token}
     sandbox = (await http.post(f"{url}/sandboxes", json={"timeout": 3000})).json()["sandboxID"]
-    http.headers["host"] = f"49983-{sandbox}.sandboxes.example.com"
+    http.headers["host"] = f"49983-{sandbox}.example.net"
     file, content = f"{url}/files?path=large", bytes(12 << 20)
     http.headers["content-type"] = "application/octet-stream"
     assert (await http.post(file, content=content)).status_code == 200
@@ -167,7 +167,7 @@ async def test_unit_of_the_gateway_streams_uploads_and_refuses_behind_nginx(site
     traffic = (await http.get(f"{url}/sandboxes/{sandbox}", headers={"host": api})).json()[
         "trafficAccessToken"
     ]
-    page = {"host": f"8000-{sandbox}.sandboxes.example.com", "e2b-traffic-access-token": traffic}
+    page = {"host": f"8000-{sandbox}.example.net", "e2b-traffic-access-token": traffic}
     seen = (await http.get(url, headers={**page, "x-forwarded-for": "forged"})).text
     assert ("x-forwarded-proto: https" in seen, "forged" in seen, token in seen) == (True, False, False)
     async with (

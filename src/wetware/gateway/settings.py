@@ -60,7 +60,7 @@ class Settings:
     def __post_init__(self) -> None:
         """Refuse names that no request could match."""
         for option, values, pattern, example in (
-            ("--domain", [self.domain] if self.domain else [], _HOST, "sandboxes.example.com"),
+            ("--domain", [self.domain] if self.domain else [], _HOST, "example.net"),
             ("--allow-host", self.allow_host, _HOST, "gateway.example.com"),
             ("--allow-origin", self.allow_origin, f"[a-z-]+://{_HOST}", "https://app.example.com"),
         ):
