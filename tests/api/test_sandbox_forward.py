@@ -3,8 +3,10 @@
 import asyncio
 import contextlib
 import errno
+import gc
 import os
 import socket
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -13,10 +15,11 @@ from isolated_node import BOTH_WAYS
 from port_servers import ECHO, SCRIPTED, start_server
 from waiting import WAIT_SECONDS, block_until, until
 
-from wetware import Node, Sandbox
+from wetware import Limits, Node, Sandbox
 from wetware.capnp.client import release
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.host import sandbox_ports
+from wetware.sandbox.ports import Forwards, write_part
 
 pytestmark = PYTHON_GUESTS
 SLOW = pytest.mark.slow
@@ -120,8 +123,12 @@ async def test_connections_are_bounded_and_charged_and_never_end_their_sandbox(n
         with pytest.raises(LimitError, match="8 connections"):
             await ports.connect(port=7000)
         for each in links:
+            await write_part(each, bytes(1 << 16))
             release(each)
         await until(lambda: not buffers.charged)
+        await python.files.exists("/tmp")  # a worker handles this after the releases
+        assert (await python.run("listener.accept()[0].close()")).ok  # only the oldest has stayed
+        assert (await python.run("import select; select.select([listener], [], [], 0)[0]")).value == []
         with pytest.raises(WetwareError, match="send at most"):
             await ports.connect(port=7000, request=bytes(1 << 17))
 
@@ -129,6 +136,86 @@ async def test_connections_are_bounded_and_charged_and_never_end_their_sandbox(n
             patch.setattr(sandbox_ports, "CONNECTION_BYTES", 1 << 40)
             assert (await ports.connect(port=7000)).errno == errno.ENOBUFS
         assert (await python.run("listener.fileno() > 0")).value is True
+
+
+LISTEN = "import socket; listener = socket.create_server(('127.0.0.1', 7000))"
+
+
+@pytest.mark.parametrize("mode", BOTH_WAYS)
+async def test_connection_leaves_headroom_under_each_limit(node, mode, monkeypatch):
+    async with node.interpreter(isolation=mode, limits=Limits(total_memory=1 << 30)) as python:
+        await python.run(LISTEN)
+        process = python._owner.running.steps.meter.local
+        memory, budget = process.executor.memory, process.fiber.budgets[-1]
+        for holder, name, used in (
+            (budget, "memory", budget.held),
+            (memory, "allowed", memory.committed - memory.idle),
+        ):
+            with monkeypatch.context() as patch:
+                patch.setattr(holder, name, used + (3 << 20))
+                assert (await python._ports().connect(port=7000)).errno == errno.ENOBUFS
+        assert not (await python._ports().connect(port=7000)).errno
+
+
+async def test_connection_is_reset_at_both_sides_if_the_memory_of_its_sandbox_is_nearly_full(
+    node, monkeypatch
+):
+    async with node.interpreter(isolation="shared") as python:
+        await python.run(LISTEN)
+        link = (await python._ports().connect(port=7000)).connection
+        await python.run("link = listener.accept()[0]")
+        monkeypatch.setattr("wetware.wasm.posix.tree_usage.TreeUsage.free_bytes", 3 << 20)
+        assert (await python._ports().connect(port=7000)).errno == errno.ENOBUFS
+        await write_part(link, b"lost")
+        with pytest.raises(WetwareError, match="was reset"):
+            await link.pull()
+        monkeypatch.undo()
+        assert "ConnectionResetError" in str((await python.run("link.recv(9)")).error)
+
+
+@pytest.mark.parametrize("mode", BOTH_WAYS)
+async def test_cut_connection_does_not_look_complete_at_either_side(node, mode):
+    async with node.interpreter(isolation=mode) as python:
+        await python.run(LISTEN)
+        accepted, waiting = [(await python._ports().connect(port=7000)).connection for _ in range(2)]
+        await write_part(accepted, b"part")
+        assert (await python.run("link = listener.accept()[0]; link.recv(2)")).value == b"pa"
+        release(accepted)
+        assert (await python.run("link.recv(9)")).value == b"rt"
+        assert "ConnectionResetError" in str((await python.run("link.recv(9)")).error)
+        await python.run("listener.close()")
+        with pytest.raises(WetwareError, match="was reset"):
+            await waiting.pull()
+
+
+@pytest.mark.parametrize("turns", range(4))
+async def test_forward_that_is_closed_while_it_accepts_leaves_no_connection_open(turns, request):
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    forwards = Forwards(lambda: asyncio.sleep(0), print)
+    with connected(await forwards.add(7000, 0)) as link:
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        await forwards.close()
+        with pytest.raises(ConnectionResetError):
+            await asyncio.to_thread(link.recv, 1)
+
+
+async def test_forward_passes_on_a_reset_without_a_garbage_collection(node, request):
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    async with node.interpreter(isolation="shared") as python:
+        await python.run(LISTEN)
+        forwards = Forwards(lambda: asyncio.sleep(0, python._ports()), print)
+        _, writer = await asyncio.open_connection("127.0.0.1", await forwards.add(7000, 0))
+        writer.write(b"part")
+        assert (await python.run("link = listener.accept()[0]; link.recv(9)")).value == b"part"
+        writer.get_extra_info("socket").setsockopt(
+            socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
+        )
+        writer.transport.abort()
+        assert "ConnectionResetError" in str((await python.run("link.settimeout(60); link.recv(9)")).error)
+        await forwards.close()
 
 
 @SLOW

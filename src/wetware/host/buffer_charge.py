@@ -61,6 +61,15 @@ class BufferCharge:
         if self._traffic >= MEASURE_AFTER_BYTES:
             self._measure()
 
+    @property
+    def spare_bytes(self) -> int:
+        """By how much the buffers could grow, without exceeding a limit or borrowing from the node."""
+        if (process := self._process) is None:
+            return 0
+        budgets = [each.memory - each.held for each in process.fiber.budgets if each.memory is not None]
+        own = max(process.fiber.limits.memory, MIN_LIMIT_BYTES) - self._held
+        return min(own, process.executor.memory.free, *budgets)
+
     def fits(self) -> bool:
         """Charge for buffers that are still empty. If a limit refuses that, the caller must drop them."""
         return self._update() is None

@@ -63,17 +63,19 @@ class _SharedAccess:
         )
         return _SharedCommand(started, sandbox, self._process)
 
-    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+    async def connect(
+        self, port: int, request: bytes, source: Input, output: Output, on_cut: Callable[[], None]
+    ) -> Callable[[bool], None]:
         def later(callback: Callable[[], object]) -> None:
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(callback)
 
         loop = asyncio.get_running_loop()
         sandbox = await sandbox_of(self._process)  # only then may this thread charge memory to the root
-        bridge = PortBridge(source, output, later)
-        if number := bridge.connect(sandbox.root_fiber, port, request):
+        bridge = PortBridge(sandbox, source, output, later, on_cut)
+        if number := bridge.connect(port, request):
             raise OSError(number, os.strerror(number))
-        return bridge.close
+        return lambda resets: bridge.close(resets=resets)
 
 
 class _SharedCommand:

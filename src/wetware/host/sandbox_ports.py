@@ -2,10 +2,11 @@
 
 Invariants:
 
-1. Each connection's buffers are charged to the sandbox. One that does not fit is refused, so that a visitor
-   cannot end the sandbox with it.
+1. Each connection's buffers are charged to the sandbox. A connection is refused unless `PORT_HEADROOM_BYTES`
+   remain when the queues of all are full, so that visitors cannot bring the sandbox to a limit.
 2. Releasing a connection closes it and empties its buffers, whatever the sandbox does.
-3. Once the sandbox has ended, a read fails, so that a cut response does not look complete.
+3. A cut stream does not look complete: a read fails after an error or the sandbox's end, and a release
+   between `write` and `end` resets the connection.
 
 Tests: `tests/api/test_sandbox_forward.py`.
 """
@@ -21,9 +22,10 @@ from wetware.schema.tcp_capnp import Connection_Server
 from wetware.services.tcp.capability import MAX_CHUNK_BYTES
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
-from wetware.wasm.sandbox_access import PORT_PART_BYTES
+from wetware.wasm.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import PipeOutput
+from wetware.wasm.wasi2.loopback import CAPACITY_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,6 +41,8 @@ __all__ = ["PortConnections"]
 MAX_CONNECTIONS: Final = 128
 MAX_VISITOR_CONNECTIONS: Final = 112
 CONNECTION_BYTES: Final = INPUT_BUFFER_BYTES + PORT_PART_BYTES + WINDOW_BYTES
+_QUEUE_BYTES: Final = 2 * (CAPACITY_BYTES + PORT_PART_BYTES)
+"""What the loopback may later charge for a connection."""
 
 
 class PortConnections:
@@ -67,10 +71,11 @@ class PortConnections:
         connection = _Connection(self._access, check, self._open.discard)
         self._open.add(connection)
         try:
-            if not self._buffers.fits():
+            needed = CONNECTION_BYTES + len(self._open) * _QUEUE_BYTES + PORT_HEADROOM_BYTES
+            if self._buffers.spare_bytes < needed or not self._buffers.fits():
                 raise OSError(errno.ENOBUFS, "the memory is full")
             connection.disconnect = await self._access.connect(
-                port, bytes(request), connection.outgoing, connection.incoming
+                port, bytes(request), connection.outgoing, connection.incoming, connection.on_cut
             )
             reply = await connection.read(PORT_PART_BYTES) if request else b""
         except BaseException as error:
@@ -118,11 +123,16 @@ class _Connection(Connection_Server):
     ) -> None:
         self.outgoing = _Outgoing()
         self.incoming = _Incoming(PORT_PART_BYTES)
-        self.disconnect: Callable[[], None] = lambda: None
+        self.disconnect: Callable[[bool], None] = lambda _resets: None
         self._access = access
         self._check = check
         self._on_release = on_release
         self._reading = asyncio.Lock()
+        self._has_written = False
+        self._is_cut = False
+
+    def on_cut(self) -> None:
+        self._is_cut = True
 
     async def read(self, limit: int) -> bytes:
         async with self._reading:
@@ -130,6 +140,8 @@ class _Connection(Connection_Server):
         self._check()
         if not content and self._access.is_ending:
             raise ClosedError("the sandbox has ended; create a new one")
+        if not content and self._is_cut:
+            raise BrokenError("the connection was reset: the server has stopped, or the memory is full")
         return content
 
     async def pull(self, *, limit: int, context: object) -> ByteSource_PullResults_Fields:
@@ -140,6 +152,7 @@ class _Connection(Connection_Server):
     async def write(self, *, content: memoryview, context: object) -> None:
         self._check()
         _check_size(content, MAX_CHUNK_BYTES)
+        self._has_written = True
         try:
             await self.outgoing.feed(content)  # a copy would not be charged
         except BrokenError:
@@ -152,7 +165,7 @@ class _Connection(Connection_Server):
         await self.outgoing.closed.wait()  # or a release could discard the last bytes
 
     def released(self) -> None:
-        self.disconnect()
+        self.disconnect(self._has_written and not self.outgoing.closed.is_set())
         self.outgoing.close()
         self.incoming.close()
         self.incoming.read_nowait()

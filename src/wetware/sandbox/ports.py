@@ -170,8 +170,14 @@ class Forwards:
     async def close(self) -> None:
         """Stop listening, and reset the open connections."""
         self._is_closed = True
-        while self._listeners:
-            self._listeners.popitem()[1].close()
         for task in self._tasks:
             task.cancel()
+        # asyncio would leak a connection that it has accepted in the turn before its listener is closed.
+        for listener in self._listeners.values():
+            asyncio.get_running_loop().remove_reader(listener.sockets[0])
+        try:
+            await asyncio.sleep(0)
+        finally:
+            while self._listeners:
+                self._listeners.popitem()[1].close()
         await asyncio.gather(*self._tasks, return_exceptions=True)

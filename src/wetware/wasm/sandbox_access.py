@@ -18,6 +18,7 @@ __all__ = [
     "INTERRUPT_KEY_SIGNAL",
     "MAX_REPLACEMENT_BYTES",
     "PAGE_ENTRIES",
+    "PORT_HEADROOM_BYTES",
     "PORT_PART_BYTES",
     "TERMINAL_COMMAND",
     "CommandRequest",
@@ -39,6 +40,8 @@ PAGE_ENTRIES: Final = 500
 """The maximum number of directory entries in one message."""
 PORT_PART_BYTES: Final = 64 << 10
 """The bytes that a connection to a port moves at once."""
+PORT_HEADROOM_BYTES: Final = 4 << 20
+"""The memory that connections to ports leave free under each limit, for the sandbox and its owner."""
 TERMINAL_COMMAND: Final = "ww-terminal"
 """The host's command that runs its arguments with keys as stdin, and one output. Older nodes lack it."""
 INTERRUPT_KEY: Final = b"\x03"
@@ -162,8 +165,11 @@ class SandboxAccess(Protocol):
     ) -> StartedCommand:
         """Start a command. Raises `OSError`. Each stream is closed once no process has it open."""
 
-    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+    async def connect(
+        self, port: int, request: bytes, source: Input, output: Output, on_cut: Callable[[], None]
+    ) -> Callable[[bool], None]:
         """Join two streams to a port of its loopback, and write `request` first. Raises `OSError`.
 
-        Returns the function that ends the connection.
+        `on_cut` is called before `output` is closed, if an error has ended the connection.
+        Returns the function that ends the connection. With True, the server gets a reset.
         """

@@ -90,6 +90,7 @@ class NodeStream:
     Attributes:
         received, delivered: How many bytes the worker has written, and how many of them have been passed on.
         on_progress: Called after bytes were passed on.
+        on_cut: Called for `CUT`.
     """
 
     def __init__(
@@ -105,6 +106,7 @@ class NodeStream:
         self._is_asked = self._is_closing = False
         self.received = self.delivered = self._confirmed = 0
         self.on_progress: Callable[[], None] | None = None
+        self.on_cut: Callable[[], None] = lambda: None
 
     def handle(self, kind: ToNode, content: bytes) -> None:
         """Handle `READ`, `WRITE` or `CLOSE`. Raises `MessageError`."""

@@ -44,6 +44,7 @@ class ToNode(IntEnum):
     CALL = auto()  # a pid calls the installer: a method, NUL and the arguments
     SLOWED = auto()  # subprocesses have again computed for a while in the interpreter, or while others waited
     MODULES_PART = auto()  # bytes of native modules to link (`late_code.py`); none after the last part
+    CUT = auto()  # an error has ended the connection to a port that has this output; `CLOSE` follows
 
 
 class ToWorker(IntEnum):
@@ -62,10 +63,8 @@ class ToWorker(IntEnum):
     REPLY = auto()  # the reply to a pid's `CALL`, as `guest.wit` specifies it
     INTERPRETER = auto()  # a `LateInterpreter`, or the text of a refusal
     INTERPRETER_PART = auto()  # its next chunk
-    CONNECT = (
-        auto()
-    )  # a port and the first bytes; `FILE_REPLY` has the errno, and the streams are a command's
-    DISCONNECT = auto()
+    CONNECT = auto()  # a port and the first bytes; `FILE_REPLY` has the errno. Its streams are a command's
+    DISCONNECT = auto()  # whether the server gets a reset
 
 
 def decode_json(content: bytes) -> object:

@@ -265,21 +265,24 @@ class SandboxServer:
             raise LimitError(text, limit=limit) if is_limit else LocalError(text)
         return command
 
-    async def connect(self, port: int, request: bytes, source: Input, output: Output) -> Callable[[], None]:
+    async def connect(
+        self, port: int, request: bytes, source: Input, output: Output, on_cut: Callable[[], None]
+    ) -> Callable[[bool], None]:
         await self._slots.acquire()
         if len(self._streams) >= MAX_STREAMS:
             self._slots.release()
             raise OSError(ENOBUFS, os.strerror(ENOBUFS))
         number = next(self._numbers)
-        disconnect = partial(self._send, ToWorker.DISCONNECT, number, None)
+        disconnect = partial(self._send, ToWorker.DISCONNECT, number)
         if not self._is_closed:
             self._streams[number] = NodeStream(number, self._send, source, None)
             self._streams[number + 1] = NodeStream(number + 1, self._send, None, output)
+            self._streams[number + 1].on_cut = on_cut
         try:
             _, content = await self._ask(ToWorker.CONNECT, number, (port, request))
             errno = decode_file_reply(content).errno
         except asyncio.CancelledError:
-            disconnect()
+            disconnect(False)
             raise
         except (MessageError, struct.error) as error:
             self._on_violation(error)
@@ -390,6 +393,8 @@ class SandboxServer:
                 self._streams[number].handle(kind, content)
             case ToNode.CLOSE if number in self._streams:
                 self._streams.pop(number).handle(kind, b"")
+            case ToNode.CUT if number in self._streams:
+                self._streams[number].on_cut()
             case ToNode.ADMIT if number not in self._subprocesses:
                 self._send(ToWorker.ADMITTED, number, self._admit(number, decode_json(content)))
             case ToNode.ENDED if number in self._subprocesses:

@@ -280,7 +280,7 @@ class WorkerSandbox:
             case ToWorker.CONNECT:
                 self._connect(number, *value)
             case ToWorker.DISCONNECT if number in self._bridges:
-                self._bridges.pop(number).close()
+                self._bridges.pop(number).close(resets=value)
             case ToWorker.SIGNAL:
                 self._sandbox.signal_job(number, value)
             case ToWorker.INPUT | ToWorker.WRITTEN if number in self._streams:
@@ -293,8 +293,9 @@ class WorkerSandbox:
 
         source, output = streams = [WorkerStream(number + each, self._send) for each in range(2)]
         self._streams.update(enumerate(streams, number))
-        bridge = PortBridge(source, output, later)
-        if not (code := bridge.connect(self._root, port, request)):
+        on_cut = partial(self._send, ToNode.CUT, number + 1, b"")
+        bridge = PortBridge(self._sandbox, source, output, later, on_cut)
+        if not (code := bridge.connect(port, request)):
             self._bridges[number] = bridge
         self._send(ToNode.FILE_REPLY, number, encode_file_reply(FileReply(code)))
 

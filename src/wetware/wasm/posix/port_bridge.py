@@ -5,6 +5,7 @@ Invariants:
 1. It looks only in the sandbox's own table of ports, and never asks a granted network.
 2. It holds at most one part of the bytes. The loopback charges its own queues to the sandbox.
 3. Both streams are closed exactly once, also if the connection is refused.
+4. Its bytes never take the last `PORT_HEADROOM_BYTES` of the sandbox's `memory`.
 """
 
 from __future__ import annotations
@@ -13,16 +14,16 @@ import errno
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.sandbox_access import PORT_PART_BYTES
+from wetware.wasm.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
 from wetware.wasm.wasi2.loopback import SocketError, SocketEvents
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
-    from wetware.wasm.wasi2.loopback import End
+    from wetware.wasm.wasi2.loopback import End, Loopback
 
 __all__ = ["PortBridge"]
 
@@ -33,23 +34,32 @@ class PortBridge:
     """One connection, and the waker of its streams. Only `wake` may be called from another thread.
 
     Args:
+        sandbox: The owner of the port.
         source, output: The bytes to and from the port.
         later: Schedules a callback. It must not call that at once, because wakers run under locks.
+        on_cut: Called before `output` is closed, if an error has ended the connection.
     """
 
     def __init__(
-        self, source: Input, output: Output, later: Callable[[Callable[[], object]], object]
+        self,
+        sandbox: Sandbox,
+        source: Input,
+        output: Output,
+        later: Callable[[Callable[[], object]], object],
+        on_cut: Callable[[], None],
     ) -> None:
+        self._sandbox = sandbox
+        self._on_cut = on_cut
         self._source: Input | None = source
         self._output: Output | None = output
         self._later = later
         self._end: End | None = None
         self._unwritten = b""
 
-    def connect(self, root: Caller, port: int, request: bytes) -> int:
+    def connect(self, port: int, request: bytes) -> int:
         """Connect to a port, and write `request`. Return 0, or an errno."""
         try:
-            self._end = end = self._open(root, port)
+            self._end = end = self._open(port)
             if request:
                 end.writer.write(self, request)
         except OSError as error:
@@ -58,8 +68,18 @@ class PortBridge:
         self._transfer()
         return 0
 
-    def _open(self, root: Caller, port: int) -> End:
-        if root.handles is not None and (loopback := root.handles.loopback) is not None:
+    def _check_headroom(self) -> None:
+        if self._sandbox.usage.free_bytes < PORT_HEADROOM_BYTES:
+            raise OSError(errno.ENOBUFS, "the memory is nearly full")
+
+    @property
+    def _loopback(self) -> Loopback | None:
+        handles = self._sandbox.root_fiber.handles
+        return None if handles is None else handles.loopback
+
+    def _open(self, port: int) -> End:
+        if (loopback := self._loopback) is not None:
+            self._check_headroom()
             events = SocketEvents(self, loopback)
             own_port = loopback.next_client_port()
             for address in _ADDRESSES:
@@ -75,6 +95,9 @@ class PortBridge:
         """End both directions. With `resets`, the server gets an error instead of the end of its input."""
         end, self._end = self._end, None
         if end is not None:
+            # Or a server that does not accept would keep the requests of all visitors who have left.
+            if self._source is not None and (loopback := self._loopback) is not None:
+                loopback.withdraw(end)
             end.close(resets=resets)
         self._close_source()
         self._close_output()
@@ -105,7 +128,9 @@ class PortBridge:
                 self._close_source()
             if self._output is not None and not self._receive(end, self._output):
                 self._close_output()
-        except OSError:  # the server must not take a part of its input for the whole
+        except OSError:  # neither side must take a part of its input for the whole
+            if self._output is not None:
+                self._on_cut()
             self.close(resets=True)
         if self._source is None and self._output is None:
             self.close()
@@ -116,6 +141,7 @@ class PortBridge:
             while end.writer.writable(self) and (part := source.read(self, PORT_PART_BYTES)) is not None:
                 if not part:
                     return False
+                self._check_headroom()
                 end.writer.write(self, part)
         except BrokenPipeError:  # it may have responded without reading everything
             return False

@@ -171,10 +171,8 @@ class Loopback:
         self, events: SocketEvents, local: tuple[Address, int], remote: tuple[Address, int]
     ) -> End | None:
         """Return a new connection's client end, or None if nothing listens there. Raises `SocketError`."""
-        address, number = remote
         with self.lock:
-            taken = self._ports.get((address.version, number), {})
-            port = taken.get(address) or taken.get(type(address)(0))
+            port = self._port_for(*remote)
             if port is None or not port.is_listening:
                 return None
             if len(port.unaccepted) >= MAX_UNACCEPTED:
@@ -186,6 +184,23 @@ class Loopback:
             port.unaccepted.append(End(there, back, remote, local))
             port.notify()
             return End(back, there, local, remote)
+
+    def _port_for(self, address: Address, number: int) -> Port | None:
+        taken = self._ports.get((address.version, number), {})
+        return taken.get(address) or taken.get(type(address)(0))
+
+    def withdraw(self, client: End) -> None:
+        """Close the server's end of a connection, with its unread bytes, unless it has been accepted.
+
+        The oldest one stays: `select` may have reported it, and `accept` would then block.
+        """
+        with self.lock:
+            if (port := self._port_for(*client.remote)) is None:
+                return
+            server = next(filter(client.is_peer_of, port.unaccepted), None)
+            if server is not None and server is not port.unaccepted[0]:
+                port.unaccepted.remove(server)
+                server.close()
 
 
 class Port:
@@ -315,8 +330,8 @@ class _Reader:
     def read(self, waker: Waker, limit: int) -> bytes | None:
         queue = self._queue
         with queue.loopback.lock:
-            if queue.is_reset:
-                raise ConnectionResetError(errno.ECONNRESET, "the listener was closed")
+            if queue.is_reset and not queue.chunks:
+                raise ConnectionResetError(errno.ECONNRESET, "the connection was reset")
             return None if self.available(waker) is None else queue.take(limit)
 
     def close(self) -> None:
@@ -378,6 +393,10 @@ class End:
     ) -> None:
         self._incoming, self._outgoing, self.local, self.remote = incoming, outgoing, local, remote
         self.reader, self.writer = _Reader(incoming), _Writer(outgoing)
+
+    def is_peer_of(self, other: End) -> bool:
+        """Return whether both ends belong to one connection."""
+        return self._outgoing is other._incoming
 
     def assign(self, events: SocketEvents) -> None:
         """Give this end to a process. Requires the lock."""
