@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import hashlib
 import json
 import os
@@ -191,6 +192,47 @@ async def test_hostile_response_gives_502_and_never_a_second_response(gateway, s
     assert not gateway.server._guard.outcomes["failed"]
 
 
+async def test_fault_of_the_gateway_on_a_page_counts_as_a_failure(gateway, site, monkeypatch):
+    monkeypatch.setattr("wetware.gateway.guard.serve_page", None)
+    async with second_gateway(gateway) as server, raw(server, site, "/") as (reader, _):
+        assert b" 500 " in await reader.readline()
+        await until(lambda: server._guard.outcomes["failed"])
+
+
+async def test_trailer_is_no_header(gateway, site):
+    lines = "x-forwarded-for: proxied", "transfer-encoding: chunked", "connection: close"
+    body = b"1\r\na\r\n0\r\nx-forwarded-for: forged\r\nhost: forged\r\n\r\n"
+    async with (
+        second_gateway(gateway, behind_proxy=True) as server,
+        raw(server, site, "/", *lines, body=body) as (reader, _),
+    ):
+        seen = await rest_of(reader)
+    assert (b"x-forwarded-for: proxied" in seen, b"forged" in seen) == (True, False)
+
+
+async def test_half_closed_websocket_that_is_not_read_ends(gateway, site):
+    async with second_gateway(gateway) as server:
+        server.sockets[0].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+        async with raw(server, site, "/later", *UPGRADE) as (_, writer):
+            writer.transport.pause_reading()
+            (connection,) = await until(lambda: server._server.server_state.connections)
+            await until(connection.transport.get_write_buffer_size)
+            writer.write_eof()
+            await until(connection.transport.is_closing)
+            await site.kept.files.write("/tmp/go", "")
+            await until(lambda: not visits(server))
+
+
+async def test_bodies_of_visitors_have_no_budget_for_uploads(gateway, site):
+    lines = ("content-length: 1000",)
+    async with second_gateway(gateway, max_body=1000) as server, contextlib.AsyncExitStack() as held:
+        found = []
+        for _ in range(5):
+            reader, _ = await held.enter_async_context(raw(server, site, "/hold", *lines, body=bytes(1000)))
+            found.append((await reader.readline()).split()[1])
+    assert found == [b"200"] * 4 + [b"429"]
+
+
 async def test_websocket_passes_both_ways_and_no_other_upgrade_hides_a_request(gateway, site):
     async with raw(gateway.server, site, "/socket", *UPGRADE) as (reader, writer):
         assert (await reader.readuntil(b"\r\n\r\nhello")).startswith(b"HTTP/1.1 101 ")
@@ -220,6 +262,10 @@ async def test_port_is_private_and_its_token_opens_nothing_else(gateway, site):
         host = {"host": f"{port}-{each.id}.localhost"}
         for header in {}, {TRAFFIC: each.traffic}, {"x-access-token": each.traffic}:
             assert (await gateway.stranger.get("/files?path=/", headers=host | header)).status_code == 401
+    contexts = await gateway.stranger.post(
+        "/contexts", headers={"host": f"49999-{box.id}.localhost", TRAFFIC: box.traffic}
+    )
+    assert (contexts.status_code, "contexts is not supported" in contexts.text) == (501, True)
     earlier = {"host": f"49999-{box.id}.localhost", TRAFFIC: box.access}  # as 0.3.0 has issued it
     assert '"42"' in (await gateway.stranger.post("/execute", json={"code": "42"}, headers=earlier)).text
 
@@ -303,16 +349,21 @@ async def test_visitors_use_up_neither_the_requests_nor_the_connections_of_the_o
 
         token = f"{TRAFFIC}: {site.traffic}"
         assert [await hold() for _ in range(3)] == [b"200", b"200", b"429"]
-        assert [await hold(token) for _ in range(3)] == [b"200", b"200", b"503"]
+        assert await hold(token) == b"429"
+        other = await create(gateway, "public", headers={"x-api-key": await gateway.new_token()})
+        async with raw(server, other, "/") as (reader, _):
+            assert b" 502 " in await reader.readline()  # another account's visitor is admitted
         assert (await gateway.owner.get(f"{server.url}/sandboxes/{site.id}")).status_code == 200
 
-        monkeypatch.setattr("wetware.host.sandbox_ports.MAX_VISITOR_CONNECTIONS", 4)
+        monkeypatch.setattr("wetware.host.sandbox_ports.MAX_VISITOR_CONNECTIONS", 2)
         assert await status(gateway, site) == 429
         assert not (await (await site.kept._ports()).connect(port=8000)).errno
     await until(lambda: status(gateway, site), lambda found: found == 200)
 
 
-async def test_abandoned_and_idle_requests_end_at_both_sides(gateway, site):
+async def test_abandoned_and_idle_requests_end_at_both_sides(gateway, site, request):
+    gc.disable()  # a reference cycle must not keep a connection
+    request.addfinalizer(gc.enable)
     await site.kept.files.write("/tmp/left", "")
     async with raw(gateway.server, site, "/hold") as (reader, _):
         await reader.readuntil(b"first")
@@ -324,9 +375,10 @@ async def test_abandoned_and_idle_requests_end_at_both_sides(gateway, site):
     async with second_gateway(gateway, page_idle_seconds=0.3) as server:
         async with raw(server, site, "/silent") as (reader, _):
             assert b" 504 " in await reader.readline()
-        for path, lines in ("/hold", ()), ("/socket", UPGRADE), ("/endless", ()), ("/deaf", ()):
+        requests = ("/hold", ()), ("/socket", UPGRADE), ("/endless", ()), ("/deaf", ())
+        for count, (path, lines) in enumerate(requests, 2):
             async with raw(server, site, path, *lines, "connection: close"):  # it reads nothing
-                await until(lambda: server._server.server_state.connections)
+                await until(lambda: server._guard.outcomes["visit"], count.__eq__)
                 await until(lambda: not server._server.server_state.connections)
                 await until(lambda: not visits(server))
     await until(lambda: len(worker._streams), lambda count: count == 3)  # those of the server's command

@@ -1,7 +1,7 @@
 """Servers that run in a sandbox, for the tests of its ports."""
 
 SCRIPTED = r"""
-import contextlib, hashlib, socket, sys, threading
+import contextlib, hashlib, os, socket, sys, threading, time
 
 def serve(link):
     with link, link.makefile("rb") as stream, contextlib.suppress(OSError):
@@ -20,6 +20,13 @@ def serve(link):
             link.sendall(b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello")
             while part := stream.read1(1 << 16):
                 link.sendall(part)
+        elif path == "/later":
+            link.sendall(b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+            link.sendall(bytes(50_000))
+            while not os.path.exists("/tmp/go"):
+                time.sleep(0.05)
+            while True:
+                link.sendall(bytes(1 << 16))
         elif path == "/endless":
             link.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
             while True:

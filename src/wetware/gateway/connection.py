@@ -92,6 +92,10 @@ class _LimitedConnection(HttpToolsProtocol):
         if self._head_bytes > MAX_HEAD_BYTES:  # the parser buffers headers and trailers without a limit
             self._refuse_head()
 
+    def on_header(self, name: bytes, value: bytes) -> None:
+        if not self._expects_body:  # uvicorn would add a trailer to the headers, behind those of a proxy
+            super().on_header(name, value)
+
     def on_headers_complete(self) -> None:
         self._head_bytes = 0
         if len(self.url) + sum(len(name) + len(value) for name, value in self.headers) > MAX_HEAD_BYTES:
@@ -209,7 +213,9 @@ class Client:
 
     async def write(self, content: bytes) -> None:
         """Send bytes after `take_over`, and wait while the client is slow."""
-        if not self._connection.transport.is_closing():
+        if self._connection.transport.is_closing():  # it would stay open until the client has read the rest
+            self.abort()
+        else:
             self._connection.transport.write(content)
             await self._connection.flow.drain()
 

@@ -66,6 +66,8 @@ class Exchange:
             if self._error is None:
                 raise
             raise self._error from None
+        finally:
+            self._error = None  # its traceback forms a cycle, which would keep the route's capabilities
 
     def end(self, error: WetwareError, seconds: float = LAST_MESSAGE_SECONDS) -> None:
         """Cancel the route, and make `run` raise `error`. Call this only during `run`."""

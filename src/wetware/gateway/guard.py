@@ -26,6 +26,7 @@ from wetware.errors import InternalError, WetwareError
 from wetware.gateway.access_log import note_access
 from wetware.gateway.admission import Admission
 from wetware.gateway.caller import SCOPE_KEY, Caller, caller_of
+from wetware.gateway.e2b.common import unsupported
 from wetware.gateway.errors import HttpError, error_response
 from wetware.gateway.exchange import Exchange, check_body_size
 from wetware.gateway.headers import HostNames, credential_of, read_headers, visitor_credential_of
@@ -74,7 +75,7 @@ class Guard:
         self.admission = Admission(settings)
         # Requests cannot be evicted like idle connections, so visitors must leave most of those to others.
         max_visits = min(settings.max_requests, -(-settings.max_connections // 4))
-        self._visitors = Admission(replace(settings, max_requests=max_visits))
+        self._visitors = Admission(replace(settings, max_requests=max_visits, max_upload=0))
         self._api = api
         self._ports = ports
         self._sessions = sessions
@@ -97,6 +98,7 @@ class Guard:
         exchange, began = Exchange(receive, send), time.monotonic()
         timeout, is_page = self._settings.queue_timeout, self.is_page(scope)
         queued_until = began + timeout if timeout and is_run_request(scope) and not is_page else 0.0
+        has_failed = False
         try:
             await self._handle(scope, exchange, queued_until)
             status = exchange.status
@@ -111,11 +113,14 @@ class Guard:
             error = run_error(error, may_have_run=may_have_run, is_queued=bool(queued_until))
             response = error_response(error, effects)
             status = response.status_code
+            has_failed = status == 500
             # If a response has begun, the server closes the connection, so that it does not look complete.
             if not exchange.status:
                 await response(scope, receive, send)
         outcome = _OUTCOMES.get(status, "ok" if status < 400 else "invalid")
-        self.outcomes["visit" if is_page else outcome] += 1  # or an application could set off the alerts
+        if is_page and not has_failed:  # or an application could set off the alerts
+            outcome = "visit"
+        self.outcomes[outcome] += 1
         self._durations.observe(time.monotonic() - began)
 
     async def _handle(self, scope: Scope, exchange: Exchange, queued_until: float) -> None:
@@ -132,6 +137,8 @@ class Guard:
             await JSONResponse({"status": "ok"})(scope, exchange.receive, exchange.send)
             return
         self._names.check(headers, scope["server"][0])
+        if scope["path"].startswith("/contexts") and b"e2b-traffic-access-token" in headers:
+            raise unsupported("managing code contexts")  # E2B's clients send no other token for these
         credential = credential_of(headers, scope["query_string"])
         sandbox = sandbox or credential.sandbox
         if credential.sandbox not in ("", sandbox):
@@ -162,7 +169,7 @@ class Guard:
         credential, settings = visitor_credential_of(headers, sandbox), self._settings
         session = await self._sessions.get(credential)
         note_access(scope, session.account, sandbox, port)
-        payer = credential.token or session.account  # strangers cannot lock out those with a traffic token
+        payer = session.account  # not the token, or one account could take the visits of all others
         charge = self._visitors.charge_for(payer)
         scope[SCOPE_KEY] = Caller(credential, session, sandbox, port, settings, charge)
         try:

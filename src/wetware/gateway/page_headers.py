@@ -6,7 +6,7 @@ Invariants:
 2. It decides nothing about the visitor's connection, which a proxy can reuse for another account.
 3. It cannot set or clear the cookies of its neighbours, or give orders to a proxy.
 
-Tests: `tests/gateway/test_sandbox_pages.py`.
+Tests: `tests/gateway/test_page_headers.py`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _NOT_INWARD: Final = _PER_HOP | {
     *(b"content-length", b"expect", b"proxy-authorization", b"e2b-traffic-access-token"),
     *(b"forwarded", b"x-real-ip"),
 }
-_NOT_OUTWARD: Final = _PER_HOP | {b"content-length", b"alt-svc", b"clear-site-data", b"set-cookie2"}
+_NOT_OUTWARD: Final = _PER_HOP | {b"alt-svc", b"clear-site-data", b"set-cookie2"}
 _PROXY_ORDERS: Final = b"x-accel-", b"x-sendfile", b"x-lighttpd-", b"x-reproxy-"
 _NAME: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9a-z-]+")
 _CONTROL: Final = re.compile(rb"[\x00-\x08\x0a-\x1f\x7f]")
