@@ -90,10 +90,8 @@ def test_reference_table_matches_the_code():
 
 
 def test_table_has_exactly_the_options_that_some_path_accepts():
-    assert (
-        set().union(*KINDS.values()) - {"patience", "accounts", "idle", "max_lifetime", "where"}
-        == OPTIONS.keys()
-    )
+    without_a_spawn = {"patience", "accounts", "idle", "max_lifetime", "where", "public_ports"}
+    assert set().union(*KINDS.values()) - without_a_spawn == OPTIONS.keys()
 
 
 @pytest.mark.parametrize("value", [8080, None, b"hidden", "hidden\0", "hidden\udc80"])
