@@ -287,8 +287,9 @@ class Process:
             fiber.cpu_ns += nanoseconds
             if fiber.state != "running":  # otherwise the scheduler counts it as a part of the time slice
                 over = self.executor.memory.charge(fiber.budgets, nanoseconds)
-                if self.root is not None and fiber.posix is not None:  # its next slice applies the limit
-                    fiber.posix.sandbox.usage.charge_cpu(nanoseconds)
+            # In any state: a slice tells the sandbox only its own time. The next one applies the limit.
+            if self.root is not None and fiber.posix is not None:
+                fiber.posix.sandbox.usage.charge_cpu(nanoseconds)
         else:
             fiber.charge_cpu(nanoseconds)
         used, allowed = self.cpu_and_memory()[0], fiber.limits.cpu
