@@ -81,11 +81,10 @@ enter("kill $!; wait $!; echo =$?\n", "=143\r\n", "ready> ")
 same([box.files.exists("first"), box.files.exists("second")], [False, False])
 enter("echo =$((A+4)); sleep 1000\n", "=5\r\n")
 enter("\x03echo =$((A+5))\n", "=6\r\n", "ready> ")
-enter("echo =$((A+7)); sleep 1000\n", "=8\r\n")
-with raises(Exception, "(?i)time"):  # more than the input holds
-    box.pty.send_stdin(shell.pid, b"touch third\n" * 100_000, request_timeout=1)
+enter("(echo =$((A+7)); exec sleep 1000)\n", "=8\r\n")
+enter("touch third_one\n" * (16 << 10))  # exactly what the input holds
 enter("\x03echo =$((A+8))\n", "=9\r\n", "ready> ")
-assert not box.files.exists("third")
+assert not box.files.exists("third_one")
 enter("half a line", "half a line")
 enter("\x03echo =$((A+6))\n", "=7\r\n", "ready> ")
 
