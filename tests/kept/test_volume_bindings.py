@@ -191,7 +191,7 @@ async def test_request_does_not_wait_for_a_lease_if_the_node_of_its_volume_is_si
     b, a = await nodes.start("b"), await nodes.start("a")
     sandbox = await asleep_on(a)
     monkeypatch.setattr("wetware.kept.node.keeper._VOLUME_WAIT_SECONDS", 0)
-    monkeypatch.setattr(b.node.features.kept.keeper(), "_reach", reach := AsyncMock(side_effect=TimeoutError))
+    monkeypatch.setattr(b.node.features.kept.keeper(), "reach", reach := AsyncMock(side_effect=TimeoutError))
     with pytest.raises(WetwareError, match="volume 'data'"):
         await append(b, sandbox)
     assert reach.call_count == 1
