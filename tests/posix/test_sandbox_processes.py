@@ -151,7 +151,7 @@ os.chmod("bin/tool", 0o755)
     ],
 )
 async def test_runaway_command_ends_at_a_limit_while_others_go_on(node, isolation, command, message):
-    limits = Limits(memory="56MiB", cpu=1 if "fork" in message else 20, deadline=200)
+    limits = Limits(memory="60MiB", cpu=1 if "fork" in message else 20, deadline=200)
     async with node.interpreter() as other:
         source = f"import os; os.system({command!r})"
         runaway = asyncio.ensure_future(node.run(source, limits=limits, isolation=isolation))
