@@ -32,7 +32,7 @@ refused = 0
 for each in unlisted():
     try:
         await echo(each)
-    except ValueError:
+    except TypeError if each is len else ValueError:  # a function is a handle, which `echo` does not take
         refused += 1
 refused
 """

@@ -151,6 +151,14 @@ async def test_host_function_takes_a_handle_only_if_its_hint_says_so(hint, typed
     assert calls == []
 
 
+@pytest.mark.parametrize("hint", [object, int])
+async def test_refused_function_is_still_caught_as_a_local_error(hint):
+    def function(value: hint): ...
+
+    with pytest.raises(LocalError, match="needs a type hint"):
+        await proxy(function)(print)
+
+
 async def test_one_claimed_handle_does_not_admit_another():
     def function(first: Proxy, second): ...
 

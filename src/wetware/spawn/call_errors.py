@@ -26,7 +26,15 @@ if TYPE_CHECKING:
     from wetware.base.declared_fields import Declared
     from wetware.base.steps import Steps
 
-__all__ = ["builtin_error", "checked_errors", "fields_of", "listed_class", "not_an_object", "rebuilding"]
+__all__ = [
+    "RefusedHandleError",
+    "builtin_error",
+    "checked_errors",
+    "fields_of",
+    "listed_class",
+    "not_an_object",
+    "rebuilding",
+]
 
 _CALLERS_MISTAKES: Final = frozenset(
     {AttributeError, IndexError, KeyError, LookupError, PermissionError, TypeError, ValueError}
@@ -41,6 +49,10 @@ _IS_GUEST: Final = sys.platform == "wasi"
 
 class NotAnObjectError(UnimplementedError, LocalError):
     """A proxy has called a capability that has a schema."""
+
+
+class RefusedHandleError(TypeError, LocalError):
+    """A receiver does not take a handle. Before 0.4, such an argument raised a `LocalError`."""
 
 
 def not_an_object(error: UnimplementedError) -> NotAnObjectError:

@@ -24,6 +24,7 @@ from wetware.errors import ClosedError, LocalError, RemoteError, TypedValueError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.arguments import check_values
 from wetware.spawn.call_errors import (
+    RefusedHandleError,
     builtin_error,
     checked_errors,
     listed_class,
@@ -34,6 +35,7 @@ from wetware.spawn.generators import CLOSE, GENERATOR_TYPES, NEXT_ITEM
 from wetware.spawn.handles import (
     BUILDERS,
     HAS_HANDLES,
+    NEEDS_HINT,
     PLACES_KEY,
     Conventions,
     capabilities_of,
@@ -317,10 +319,12 @@ async def call_over_rpc(
         except UnimplementedError as error:
             raise not_an_object(error) from None
     if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
-        raise TypeError(
+        raise RefusedHandleError(
             "the receiver of this call cannot take a handle: it is a component, or it or a node on the way "
             "needs wetware 0.4"
         )
+    if handles and reply.raised == "TypeError" and NEEDS_HINT in reply.message:
+        raise RefusedHandleError(reply.message)
     return reply
 
 

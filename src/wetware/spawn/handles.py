@@ -42,6 +42,7 @@ __all__ = [
     "HAS_HANDLES",
     "HAS_SENT_HANDLES",
     "MAX_HANDLES",
+    "NEEDS_HINT",
     "PLACES_KEY",
     "Arrival",
     "Conventions",
@@ -63,6 +64,8 @@ MAX_HANDLES: Final = 1024
 PLACES_KEY: Final = 0
 HAS_HANDLES: Final = "Handles"
 """The `raised` of a successful reply that has handles."""
+NEEDS_HINT: Final = "needs a type hint such as `wetware.Proxy` or `Callable[..., Awaitable]`"
+"""The end of the message with which a parameter refuses a handle."""
 HAS_SENT_HANDLES: Final = [False]
 """Whether this program has sent a handle."""
 _IS_GUEST: Final = sys.platform == "wasi"

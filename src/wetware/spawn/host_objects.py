@@ -58,6 +58,7 @@ from wetware.spawn.error_messages import shown_message
 from wetware.spawn.generators import CLOSE, GENERATOR_TYPES, GeneratorSource
 from wetware.spawn.handles import (
     HAS_HANDLES,
+    NEEDS_HINT,
     Conventions,
     Unclaimed,
     capabilities_of,
@@ -677,10 +678,7 @@ def _reading(
         else with_built_size(converting_arguments(function, sent))
     )
     if not all(each.is_claimed for each in unclaimed):
-        raise TypeError(
-            "the host's function does not take a handle there: its parameter needs a type hint such as "
-            "`wetware.Proxy` or `Callable[..., Awaitable]`"
-        )
+        raise TypeError(f"the host's function does not take a handle there: its parameter {NEEDS_HINT}")
     built += len(unclaimed) * _ARRIVAL_BYTES
     return converted, max(0, size + built - len(arguments)), packed is not None
 

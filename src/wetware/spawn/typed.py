@@ -42,7 +42,7 @@ from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.spawn.decorated import open_signature, supplied_names
-from wetware.spawn.handles import handle_as
+from wetware.spawn.handles import NEEDS_HINT, handle_as
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -745,5 +745,5 @@ def _type_error(value: Any, kind: Any, name: str) -> TypeError:
     wanted = kind.__name__ if isinstance(kind, type) and not typing.get_args(kind) else str(kind)
     found = class_name(value)
     if hasattr(type(value), "_handle_kind"):
-        found = "a handle, which needs a type hint such as `wetware.Proxy` or `Callable[..., Awaitable]`"
+        found = f"a handle, which {NEEDS_HINT}"
     return TypeError(f"{name} must be {wanted}, not {found}")
