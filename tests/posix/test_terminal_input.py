@@ -4,6 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from wetware.wasm.posix.calls import descriptors
+from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.posix.terminal_input import MAX_TYPED_BYTES, TerminalInput, prompt_arguments
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 
@@ -35,6 +37,17 @@ async def test_reads_end_at_lines_and_keys(events, reads):
     assert terminal.read(Mock(), 100) is None
     pipe.feed_eof()
     assert [terminal.read(Mock(), 100) for _ in "ab"] == [b"", b""]
+
+
+def test_pending_signal_interrupts_a_reader_before_it_sees_later_keys():
+    keyboard = Mock(HostStream, is_keyboard=True, available=lambda _: 1)
+    call = Mock(**{"files.get.return_value": keyboard, "process.pending": 2})
+    assert descriptors.fd_read(call, 0, 0, 1, 0) is call.wait()
+    assert descriptors.fd_read_line(call, 0, 0, 1, 10, 0) is call.wait()
+    assert descriptors._event(call, descriptors.abi.EVENTTYPE_FD_READ, 0) is None
+    keyboard.read.assert_not_called()
+    call.process.pending = 0
+    assert descriptors._event(call, descriptors.abi.EVENTTYPE_FD_READ, 0) is not None
 
 
 def test_long_input_is_taken_in_bounded_parts():
