@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.descriptors import Descriptor
 
-__all__ = ["HostStream", "Waiters"]
+__all__ = ["HostStream", "Waiters", "is_keyboard"]
 
 
 class Waiters(GroupWaker):
@@ -136,3 +136,8 @@ class HostStream(Description):
                 return self._output is not None and self._output.writable(self._waiters.add(waker))
         except OSError:
             return True  # the write reports the error
+
+
+def is_keyboard(description: object) -> bool:
+    """Return whether a description is the input of a command that stands in for a terminal."""
+    return isinstance(description, HostStream) and description.is_keyboard

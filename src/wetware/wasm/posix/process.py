@@ -28,7 +28,7 @@ from wetware.wasm.posix.core.signals import (
     exit_status,
     signal_set,
 )
-from wetware.wasm.posix.host_streams import HostStream
+from wetware.wasm.posix.host_streams import is_keyboard
 from wetware.wasm.posix.terminal_input import prompt_arguments
 from wetware.wasm.posix.tool_settings import settings_paths
 from wetware.wasm.traps import EndOfProcess
@@ -516,7 +516,7 @@ def _reads_keyboard(files: ProcessFiles) -> bool:
         stdin = files.get(0)
     except FileError:
         return False
-    return isinstance(stdin, HostStream) and stdin.is_keyboard
+    return is_keyboard(stdin)
 
 
 def _wait_status(reason: ExitReason) -> int:

@@ -11,7 +11,7 @@ from wetware.wasm.deferred_warnings import print_warnings
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
-from wetware.wasm.posix.host_streams import HostStream
+from wetware.wasm.posix.host_streams import is_keyboard
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES, SUCCESS
 from wetware.wasm.wasi.listing import Listing
@@ -107,17 +107,17 @@ def _file_offset(value: int) -> int:
     return value
 
 
-def _is_keyboard(description: object) -> bool:
-    """Return whether a pending signal must interrupt its reader, even if there is input.
+def _signal_comes_first(call: Invocation, description: object) -> bool:
+    """Return whether a pending signal must interrupt a reader, even if there is input.
 
     Otherwise, bash would add the keys that follow a Ctrl-C to the line that it is to discard.
     """
-    return isinstance(description, HostStream) and description.is_keyboard
+    return bool(call.process.pending) and is_keyboard(description)
 
 
 def fd_read(call: Invocation, fd: int, vectors: int, count: int, done: int) -> int | None:
     description, memory = call.files.get(fd), call.memory
-    if call.process.pending and _is_keyboard(description):
+    if _signal_comes_first(call, description):
         return call.wait()
     if count == 1:  # the usual case, with the checks of `_buffers`
         pointer, size = _VECTOR.unpack(memory.read(vectors, 8))
@@ -139,7 +139,7 @@ def fd_read_line(
     description, size = call.files.get(fd), 1
     call.memory.check(pointer, length)
     call.memory.check(done, 4)
-    if call.process.pending and _is_keyboard(description):
+    if _signal_comes_first(call, description):
         return call.wait()
     with call.files.sandbox.lock:  # or another reader could take the line in between
         if isinstance(description, PipeEnd):
@@ -208,7 +208,7 @@ def _event(call: Invocation, tag: int, target: int) -> tuple[int, int, int, int]
         if tag == abi.EVENTTYPE_FD_READ:
             description = call.files.get(target)
             size = description.available(call.fiber)
-            if call.process.pending and _is_keyboard(description):
+            if _signal_comes_first(call, description):
                 return None
             return None if size is None else (SUCCESS, tag, size, 0 if size else abi.EVENT_HANGUP)
         if tag == abi.EVENTTYPE_FD_WRITE:
