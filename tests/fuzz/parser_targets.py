@@ -25,6 +25,10 @@ from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
+from wetware.wasm.files.file_nodes import DEVICES, StorageSpace, folder_of
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.saved_files import SavedFiles
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.layout import Interpreter
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK, SharedLibrary
@@ -39,10 +43,6 @@ from wetware.wasm.python.interpreter_addresses import find_gil, find_interpreter
 from wetware.wasm.python.preloading import IMPORTS_FILE, read_imports_file
 from wetware.wasm.python.sent_interpreter import _parse_interpreter
 from wetware.wasm.python.session_format import PAGE_BYTES, decode
-from wetware.wasm.wasi2.file_nodes import DEVICES, StorageSpace, folder_of
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.saved_files import SavedFiles
 
 _INVALID_LAST_SECTION = b"\x7f\0"
 _MAX_DECLARED_BYTES = 1 << 24

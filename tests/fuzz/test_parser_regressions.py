@@ -14,6 +14,10 @@ from parser_targets import file_with, link, validation_error
 from wetware.errors import LocalError
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.files.file_nodes import PROGRAM_MTIME_NS, SavedFile, StorageSpace, folder_of
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.saved_files import SavedFiles
 from wetware.wasm.limits import Limits
 from wetware.wasm.linking.relocations import read_pointers
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
@@ -25,10 +29,6 @@ from wetware.wasm.loading.preparation import prepare
 from wetware.wasm.python.bundle import BundleError, create_archive, unbundle
 from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, _parse_interpreter
 from wetware.wasm.python.session_format import InvalidSessionError, decode
-from wetware.wasm.wasi2.file_nodes import PROGRAM_MTIME_NS, SavedFile, StorageSpace, folder_of
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.saved_files import SavedFiles
 
 
 def binary(text):

@@ -6,7 +6,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 import wetware
 from wetware.wasm.fiber import Fiber
-from wetware.wasm.wasi2.file_store import FileStore
+from wetware.wasm.files.file_store import FileStore
 
 pytestmark = PYTHON_GUESTS
 

@@ -20,8 +20,8 @@ from wetware.kept.records import StateLostError
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.incoming import BusyError
 from wetware.tokens.registry import Registry
-from wetware.wasm.wasi2.file_nodes import SavedFile
-from wetware.wasm.wasi2.saved_files import SavedFiles
+from wetware.wasm.files.file_nodes import SavedFile
+from wetware.wasm.files.saved_files import SavedFiles
 
 CONTENT = os.urandom(700_000)
 

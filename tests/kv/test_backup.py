@@ -21,7 +21,7 @@ from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.client import backup_capability_of, open_backup, restore_backup, take_backup
 from wetware.kv.core.transaction import Item
 from wetware.schema.backup_capnp import Backups
-from wetware.wasm.wasi2.saved_files import NO_FILES
+from wetware.wasm.files.saved_files import NO_FILES
 
 needs_etcd = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
 CONTENT = os.urandom(1_300_000)

@@ -36,7 +36,7 @@ class BusyLock:
 async def test_event_loop_never_waits_for_the_lock_of_a_sandbox(tmp_path, monkeypatch):
     lock = BusyLock()
     module = SimpleNamespace(RLock=lambda: lock, get_ident=threading.get_ident)
-    monkeypatch.setattr("wetware.wasm.wasi2.file_store.threading", module)
+    monkeypatch.setattr("wetware.wasm.files.file_store.threading", module)
     for name, nanoseconds in ("alarm", 1000), ("spin", 0):
         (tmp_path / name).write_bytes(parse_text_format(ALARM.format(nanoseconds).encode()))
         (tmp_path / name).chmod(0o755)

@@ -6,11 +6,11 @@ import pytest
 
 from wetware import Node
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.posix.calls import functions, processes, table
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_store import FileStore
 
 PARAMETERS = abi.PARAMETERS | table.PARAMETERS
 PARENT = """

@@ -9,11 +9,11 @@ from open_files import descriptors_below
 from shared_files import sandbox_process
 
 from wetware import Dir, Node
+from wetware.wasm.files.direct_reads import DirectReadStore
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.kernel_stat import KernelStatLookup
 from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
-from wetware.wasm.wasi2.direct_reads import DirectReadStore
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 NAMES = [
     *("file", "file/", "folder", "folder/", "link", "up", "out", "away", "folder-out", "folder-out/secret"),

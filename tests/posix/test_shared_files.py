@@ -8,6 +8,7 @@ from unittest import mock
 import pytest
 from shared_files import FakeProcess, sandbox_process
 
+from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.posix.calls import descriptors, paths
 from wetware.wasm.posix.commands import search_path
 from wetware.wasm.posix.component_files import description_of, descriptor_of, share_files
@@ -21,7 +22,6 @@ from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory
-from wetware.wasm.wasi2.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.wasi2.filesystem import FILESYSTEM_TYPES_FUNCTIONS, PREOPENS
 
 

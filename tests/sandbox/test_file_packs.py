@@ -9,9 +9,9 @@ from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware.base.linux import memfd_create
 from wetware.sandbox.snapshots.file_packs import pack_files, unpack_files
+from wetware.wasm.files.saved_files import CHUNK_BYTES, ROOT, SavedFiles, SavedNode
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.session_format import InvalidSessionError
-from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, ROOT, SavedFiles, SavedNode
 
 pytestmark = OTHER_MODE_NIGHTLY
 

@@ -17,10 +17,10 @@ from shared_files import sandbox_process
 
 from wetware import Dir, Node
 from wetware.base.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
+from wetware.wasm.files import delayed_closes, host_locks
+from wetware.wasm.files.direct_reads import DirectReadStore
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.unsafe.engine import parse_text_format
-from wetware.wasm.wasi2 import delayed_closes, host_locks
-from wetware.wasm.wasi2.direct_reads import DirectReadStore
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

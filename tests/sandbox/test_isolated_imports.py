@@ -21,6 +21,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.packages import program_with_packages
+from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation import code as worker_code
 from wetware.wasm.isolation import start_images
 from wetware.wasm.isolation.code import charge_until_freed
@@ -30,7 +31,6 @@ from wetware.wasm.loading.spawner import Spawner
 from wetware.wasm.memory.node_memory import NodeMemory
 from wetware.wasm.python.import_inputs import UNKNOWN_INPUTS, ImportInputs, join_names, native_variables
 from wetware.wasm.python.program_files import ProgramFiles
-from wetware.wasm.wasi2.tree_paths import walk
 
 pytestmark = OTHER_MODE_NIGHTLY
 

@@ -20,6 +20,8 @@ from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.sandbox.snapshots.session_files import SessionFiles
 from wetware.services.blobs.client import Blobs
+from wetware.wasm.files.file_tree import FileTree, SavedFile, StorageSpace
+from wetware.wasm.files.saved_files import SavedFiles
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, create_snapshot_file
 from wetware.wasm.memory import memory_image
@@ -31,8 +33,6 @@ from wetware.wasm.python.session_format import (
     decode,
     encode,
 )
-from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, StorageSpace
-from wetware.wasm.wasi2.saved_files import SavedFiles
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

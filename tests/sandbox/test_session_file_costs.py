@@ -12,10 +12,10 @@ from waiting import until
 from wetware import Node
 from wetware.errors import LimitError
 from wetware.sandbox.snapshots.saved import SessionLimits
+from wetware.wasm.files.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
+from wetware.wasm.files.tree_changes import FilesBuilder
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.resumed import initial_files
-from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
-from wetware.wasm.wasi2.tree_changes import FilesBuilder
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.engine import Engine
+from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
+from wetware.wasm.files.file_store_factory import FileStores
+from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
 from wetware.wasm.wasi.setup import WasiSetup
-from wetware.wasm.wasi2.file_nodes import DEVICES, StorageSpace
-from wetware.wasm.wasi2.file_store_factory import FileStores
-from wetware.wasm.wasi2.file_tree import FileTree
 
 
 class FakeProcess:

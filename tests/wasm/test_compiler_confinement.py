@@ -13,6 +13,7 @@ import pytest
 
 from wetware.base.scratch import scratch_file
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.wasm.files.file_nodes import SavedFile
 from wetware.wasm.isolation.confinement import missing_isolation_layers
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading import compiling
@@ -24,7 +25,6 @@ from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.session_format import PackList, SessionDescription
 from wetware.wasm.python.unpacking import unpack
-from wetware.wasm.wasi2.file_nodes import SavedFile
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 

@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.wasm.engine import Engine
+from wetware.wasm.files.file_store_factory import FileStores
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
 from wetware.wasm.wasi2.descriptors import Descriptor, Entries
-from wetware.wasm.wasi2.file_store_factory import FileStores
 
 
 def raw(count, first=1):
@@ -73,7 +73,7 @@ def test_malformed_entry_ends_the_listing(damage):
 
 @pytest.mark.parametrize("window", [4096, listing.MAX_LISTING_BYTES])
 def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypatch, window):
-    monkeypatch.setattr("wetware.wasm.wasi2.file_store.MAX_LISTING_BYTES", window)
+    monkeypatch.setattr("wetware.wasm.files.file_store.MAX_LISTING_BYTES", window)
     names = {f"file-{number}" for number in range(500)}
     for name in names:
         (tmp_path / name).touch()

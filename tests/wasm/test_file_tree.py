@@ -6,12 +6,12 @@ import sys
 import pytest
 
 from wetware.errors import LocalError
+from wetware.wasm.files.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.saved_files import SavedFiles
+from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.python.session_format import concatenate_file_contents
-from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.saved_files import SavedFiles
-from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
 

@@ -9,9 +9,9 @@ import sys
 import pytest
 from open_files import descriptors_below
 
+from wetware.wasm.files.kernel_stat import KernelStatLookup
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory, WasiSetup
-from wetware.wasm.wasi2.kernel_stat import KernelStatLookup
 
 pytestmark = pytest.mark.skipif(
     sys.platform != "linux" or platform.machine() not in {"x86_64", "aarch64"}, reason="Linux only"

@@ -10,15 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.saved_files import CHUNK_BYTES
+from wetware.wasm.files.tree_changes import CHUNK, COMMIT, DROP, NEW, SNAPSHOT
+from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation.file_mirror import FileMirror
 from wetware.wasm.isolation.messages import U64, encode_message
 from wetware.wasm.limits import Limits
-from wetware.wasm.wasi2.file_nodes import DEVICES, StorageSpace
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.saved_files import CHUNK_BYTES
-from wetware.wasm.wasi2.tree_changes import CHUNK, COMMIT, DROP, NEW, SNAPSHOT
-from wetware.wasm.wasi2.tree_paths import walk
 
 PATHS = ["a", "b", "a/a", "a/b", "b/a", "tmp/a", "tmp/b", "tmp/a/a", "mnt", "mnt/data", "mnt/data/a"]
 PATHS += ["tmp/.local", "tmp/.local/bin", "tmp/.local/bin/a", "usr/cache/a"]

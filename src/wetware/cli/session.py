@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.snapshots.session_index import SessionEntry, SessionIndex
     from wetware.services.blobs.store import BlobStore
+    from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.python.session_format import SessionDescription
-    from wetware.wasm.wasi2.saved_files import SavedFiles
 
 __all__ = [
     "ExportResult",
@@ -198,8 +198,8 @@ def show(*, session: str, blobs: Path | None) -> SessionDetails:
 
 def _paths_of(files: SavedFiles) -> list[str]:
     """Return the paths of all but the folders. Renaming can nest those without limit, so they are cut."""
-    from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
-    from wetware.wasm.wasi2.saved_files import ROOT, TMP, UNLINKED
+    from wetware.wasm.files.file_types import MAX_PATH_BYTES
+    from wetware.wasm.files.saved_files import ROOT, TMP, UNLINKED
 
     paths, folders = [], {ROOT: "", TMP: "tmp/", UNLINKED: "tmp/"}
     for each in files.walk():

@@ -62,6 +62,8 @@ from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.waiting import deadline_excluding_approval_waits
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.files.host_locks import HOST_LOCKS
+from wetware.wasm.files.nested_grants import warn_of_nested_grants
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME, NodeMemory, default_node_memory_limit
@@ -72,8 +74,6 @@ from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
 from wetware.wasm.wasi.setup import WasiSetup, normalize_granted_directories
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS
-from wetware.wasm.wasi2.nested_grants import warn_of_nested_grants
 
 if TYPE_CHECKING:
     from wetware.capnp.runtime import Server

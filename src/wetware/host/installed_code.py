@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
 
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.program import Program
-    from wetware.wasm.wasi2.saved_files import SavedFiles
 
 __all__ = ["prepare_worker", "with_saved_modules"]
 

@@ -20,6 +20,7 @@ from wetware.host.handle_charge import charge_for
 from wetware.host.run_clock import own_time
 from wetware.process.reasons import NODE_CPU
 from wetware.schema.sandbox_capnp import Command_Server, Sandbox_Server
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.sandbox_access import (
     CHUNK_BYTES,
@@ -31,7 +32,6 @@ from wetware.wasm.sandbox_access import (
 )
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import PipeOutput
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -1,7 +1,7 @@
 """The threads to which wasmtime hands file calls: their CPU time and their privileges.
 
 All processes share these threads, and wasmtime does not say for whom they work. So their time is attributed
-only while one caller uses them: no process pays for another. To keep the rest small, `wasi2/file_store.py`
+only while one caller uses them: no process pays for another. To keep the rest small, `files/file_store.py`
 does the expensive work on the calling thread. An isolated worker is measured as a whole instead.
 
 Any file call may start such a thread, which inherits the caller's Linux capabilities. So every caller goes

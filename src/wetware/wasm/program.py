@@ -30,13 +30,13 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.component.own_functions import OwnFunctions
     from wetware.wasm.engine import Engine, Module
+    from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.memory.memory_budget import MemoryBudget
     from wetware.wasm.python.stack_reader import StackReader
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
-    from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = ["BudgetFunction", "CoreModuleProgram", "CoreModuleProperties", "ModuleSource", "Program"]
 

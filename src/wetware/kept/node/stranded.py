@@ -23,10 +23,10 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.placement import CANNOT_WAKE
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
+from wetware.wasm.files import saved_files
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
+from wetware.wasm.files.saved_files import NO_FILES, ROOT, TMP, SavedFiles, SavedNode, is_valid_name
 from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, bytes_of, text_of
-from wetware.wasm.wasi2 import saved_files
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
-from wetware.wasm.wasi2.saved_files import NO_FILES, ROOT, TMP, SavedFiles, SavedNode, is_valid_name
 from wetware.work.core.waiting import RefusedError
 
 if TYPE_CHECKING:

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, cast
 from wetware.errors import LocalError
 from wetware.process.reasons import RESTART
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.files.saved_files import NO_FILES, UNLINKED
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram, initial_files, replace_files
 from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi2.saved_files import NO_FILES, UNLINKED
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession, SessionLimits
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.component.handles import Handles
-    from wetware.wasm.wasi2.file_tree import FileTree
-    from wetware.wasm.wasi2.saved_files import SavedFiles
+    from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.files.saved_files import SavedFiles
 
 __all__ = ["LocalFiles", "reader_of_files"]
 

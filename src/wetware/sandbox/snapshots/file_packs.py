@@ -24,10 +24,10 @@ from operator import is_not
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.linux import memfd_create
+from wetware.wasm.files.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import wasteful_files
 from wetware.wasm.python.session_format import MAX_MODE, InvalidSessionError, PackList
-from wetware.wasm.wasi2.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

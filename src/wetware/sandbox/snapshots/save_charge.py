@@ -11,7 +11,7 @@ from wetware.wasm.python.resumed import initial_files
 if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.sandbox.snapshots.session_store import LoadedSession
-    from wetware.wasm.wasi2.saved_files import SavedNode
+    from wetware.wasm.files.saved_files import SavedNode
 
 __all__ = ["SaveCharge"]
 

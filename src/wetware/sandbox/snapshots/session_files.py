@@ -11,10 +11,10 @@ from wetware.errors import LimitError, LocalError
 from wetware.sandbox.snapshots.file_packs import unpack_files
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.blobs.upload import Upload
+from wetware.wasm.files.saved_files import SavedFiles
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.session_format import InvalidSessionError
-from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -48,6 +48,7 @@ from wetware.services.blobs.reserve import check_reserve
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.holder_quota import HolderQuota
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.files.saved_files import SavedFiles
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory.memory_image import (
@@ -62,7 +63,6 @@ from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.installed_modules import saved_package_names
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
-from wetware.wasm.wasi2.saved_files import SavedFiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
@@ -77,6 +77,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
+    from wetware.wasm.files.file_nodes import SavedFile
     from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.cid import Cid
@@ -86,7 +87,6 @@ if TYPE_CHECKING:
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.python.resumed import IdleProcessCapture
     from wetware.wasm.python.runner import Runner
-    from wetware.wasm.wasi2.file_nodes import SavedFile
 
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 

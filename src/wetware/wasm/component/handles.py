@@ -18,19 +18,19 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.process.reasons import Limit
+from wetware.wasm.files.file_types import FileUser
 from wetware.wasm.traps import EndOfProcess, trap
-from wetware.wasm.wasi2.file_types import FileUser
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
+    from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.memory.host_memory import HostMemory
     from wetware.wasm.streams.inputs import BytesInput
     from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.descriptors import Descriptor
-    from wetware.wasm.wasi2.file_store import FileStore
-    from wetware.wasm.wasi2.file_tree import FileTree
-    from wetware.wasm.wasi2.file_types import Stat
     from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
 
 __all__ = ["MAX_HANDLES", "Handles"]

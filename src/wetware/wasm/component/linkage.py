@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
+from wetware.wasm.files.file_store_factory import FileStores
 from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.unsafe.reflection import read_function_types
-from wetware.wasm.wasi2.file_store_factory import FileStores
 from wetware.wasm.wasi2.http.signatures import HANDLER_INTERFACE
 from wetware.wasm.wasi2.interfaces import (
     INTERFACES,

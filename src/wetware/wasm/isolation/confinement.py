@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
 from wetware.wasm.file_threads import FILE_THREADS
+from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.isolation.descriptors import revoke_descriptors
 from wetware.wasm.isolation.files import landlock_version, restrict_files
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
@@ -40,7 +41,6 @@ from wetware.wasm.isolation.system_calls import (
 from wetware.wasm.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.unsafe.memory import make_code_read_only
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -1,6 +1,6 @@
 """Keeps a copy of an isolated guest's in-memory files in the node, for snapshots and for its successor.
 
-The node sends the files with which the guest starts, and the worker sends changes (`wasi2/tree_changes.py`).
+The node sends the files with which the guest starts, and the worker sends changes (`files/tree_changes.py`).
 
 Invariants:
 
@@ -23,17 +23,17 @@ import time
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.process.reasons import ExitReason, Trapped
+from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
+from wetware.wasm.files.tree_changes import SNAPSHOT, FilesBuilder
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
 from wetware.wasm.python.resumed import ResumedProgram, replace_files
-from wetware.wasm.wasi2.saved_files import NO_FILES, SavedEntry, SavedFiles
-from wetware.wasm.wasi2.tree_changes import SNAPSHOT, FilesBuilder
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from wetware.wasm.fiber import Fiber
+    from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.limits import Limits
-    from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = ["FileMirror", "FileSender"]
 

@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
     from wetware.process.owner import Owner
+    from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.isolation.file_mirror import FileMirror
     from wetware.wasm.isolation.recipes import InterpreterRecipe
@@ -72,7 +73,6 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
-    from wetware.wasm.wasi2.saved_files import SavedFiles
 
 __all__ = ["IsolatedGuest"]
 

@@ -153,7 +153,7 @@ class Engines:
             import wetware.wasm.python.loaded_interpreter
             import wetware.wasm.python.program  # noqa: F401 - for workers forked after this
             from wetware.wasm.component.linkage import ComponentLinkage
-            from wetware.wasm.wasi2.file_nodes import TIME_ZONES
+            from wetware.wasm.files.file_nodes import TIME_ZONES
 
             TIME_ZONES.read()  # a confined worker cannot read these files
             engine = Engine(interpreted=self._interpreted, command=command, threads=False)
@@ -353,10 +353,10 @@ class ResumedProgramRecipe:
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str
     ) -> Program:
         """Like `PythonRecipe.build_program`. The last files hold the snapshot's changed memory pages."""
+        from wetware.wasm.files.saved_files import NO_FILES
         from wetware.wasm.memory.dirty_pages import OwnedFile
         from wetware.wasm.memory.memory_image import MemoryImage, PageRun
         from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram
-        from wetware.wasm.wasi2.saved_files import NO_FILES
 
         *own, base = others[: -self.page_files]  # a snapshot always has dirty pages
         pages = list(map(OwnedFile, others[-self.page_files :]))

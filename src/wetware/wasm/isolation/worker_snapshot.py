@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.linux import memfd_create, seal_size
 from wetware.errors import LocalError, WetwareError
+from wetware.wasm.files.saved_files import NO_FILES, SavedFiles
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
@@ -33,7 +34,6 @@ from wetware.wasm.python.resumed import (
     ResumedProgram,
     check_no_threads,
 )
-from wetware.wasm.wasi2.saved_files import NO_FILES, SavedFiles
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest

@@ -40,7 +40,7 @@ _RECORD_MODULES: Final = {
     "InterpreterAddresses": "python.interpreter_addresses",
     "MemoryType": "loading.types",
     "PackList": "python.session_format",
-    "SavedFile": "wasi2.file_nodes",
+    "SavedFile": "files.file_nodes",
     "SessionDescription": "python.session_format",
     "TableType": "loading.types",
 }

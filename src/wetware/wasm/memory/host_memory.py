@@ -2,7 +2,7 @@
 
 The first `FREE_BYTES` are not counted, so that a process that has filled its memory can still open a file or
 print an error. A subprocess pays for a smaller reserve instead (`allowances.py`).
-In-memory files are counted from their first byte (`wasi2/file_tree.py`).
+In-memory files are counted from their first byte (`files/file_tree.py`).
 """
 
 from __future__ import annotations

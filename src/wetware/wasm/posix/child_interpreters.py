@@ -18,10 +18,10 @@ import time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LimitError, WetwareError
+from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.posix.python_child import python_program, variables_of
 from wetware.wasm.python.installed_modules import SITE_PACKAGES, check_sizes, list_modules
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import MAX_TRANSFER_BYTES, FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

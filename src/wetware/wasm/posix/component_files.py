@@ -9,13 +9,13 @@ from __future__ import annotations
 import errno
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.files.file_types import EINTR, FileError
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import describe
 from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import Descriptor
-from wetware.wasm.wasi2.file_types import EINTR, FileError
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
@@ -132,7 +132,7 @@ class _EventLoopWaker(NamedTuple):
 
 
 class _HostInput(InputStream):
-    """Reads a stream of the host like a pipe (`wasi2/pipes.py`): a signal or an error does not close it."""
+    """Reads a stream of the host like a pipe (`files/pipes.py`): a signal or an error does not close it."""
 
     __slots__ = ("_descriptor", "_is_interrupted")
 

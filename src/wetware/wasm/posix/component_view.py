@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.wasi.setup import OpenDirectory
-    from wetware.wasm.wasi2.file_tree import FileTree
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["ComponentView", "list_mounts"]
 

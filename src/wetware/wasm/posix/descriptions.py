@@ -11,17 +11,17 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING, Final, Self
 
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, WRITE_LOCK, FileError
+from wetware.wasm.files.pipes import CAPACITY_BYTES
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER, entries
 from wetware.wasm.wasi2.descriptors import Cursor, Descriptor
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, READ_LOCK, WRITE_LOCK, FileError
-from wetware.wasm.wasi2.pipes import CAPACITY_BYTES
 
 if TYPE_CHECKING:
+    from wetware.wasm.files.file_nodes import Node
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.file_nodes import Node
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["Description", "PipeEnd", "access_flags", "describe"]
 

@@ -8,6 +8,7 @@ import posixpath
 import stat
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
 from wetware.wasm.sandbox_access import (
@@ -20,15 +21,14 @@ from wetware.wasm.sandbox_access import (
     text_of,
 )
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.sandbox_files import SandboxFiles
     from wetware.wasm.sandbox_access import FileRequest
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["perform"]
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.descriptions import Description
 from wetware.wasm.posix.terminal_input import TerminalInput
 from wetware.wasm.streams.waker import GroupWaker
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -16,8 +16,7 @@ import re
 import stat
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_nodes import (
+from wetware.wasm.files.file_nodes import (
     DEVICES,
     PROGRAM_MTIME_NS,
     STANDARD_DEVICES,
@@ -25,16 +24,17 @@ from wetware.wasm.wasi2.file_nodes import (
     Node,
     OpenFile,
 )
-from wetware.wasm.wasi2.file_types import EILSEQ, MAX_PATH_BYTES, FileError
-from wetware.wasm.wasi2.tree_paths import MAX_LINKS, is_command
+from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError
+from wetware.wasm.files.tree_paths import MAX_LINKS, is_command
+from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.wasi.setup import OpenDirectory
-    from wetware.wasm.wasi2.file_store import FileStore
-    from wetware.wasm.wasi2.file_tree import FileTree
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["MAX_PLAIN_CHARACTERS", "Mounts", "Place", "check_path", "check_permission"]
 

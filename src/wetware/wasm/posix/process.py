@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit, Trapped
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import ENOEXEC, hint_for, resolve, search_path
 from wetware.wasm.posix.core.signals import (
     SIGABRT,
@@ -33,7 +34,6 @@ from wetware.wasm.posix.terminal_input import prompt_arguments
 from wetware.wasm.posix.tool_settings import settings_paths
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence

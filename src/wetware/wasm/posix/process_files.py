@@ -12,6 +12,8 @@ import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
+from wetware.wasm.files.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
+from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
 from wetware.wasm.posix.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
@@ -19,8 +21,6 @@ from wetware.wasm.posix.tool_settings import normalized
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
 from wetware.wasm.wasi2.descriptors import Descriptor
-from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
-from wetware.wasm.wasi2.tree_storage import check_writable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -55,7 +55,7 @@ class ProcessFiles(DescriptorTable):
     def __init__(self, sandbox: SandboxFiles, cwd: str = "/", umask: int = DEFAULT_UMASK) -> None:
         super().__init__(sandbox)
         self.cwd = cwd
-        self.reported: set[str] = set()  # see `wasi2/limit_reports.py`
+        self.reported: set[str] = set()  # see `files/limit_reports.py`
         self.settings: frozenset[str] = frozenset()  # see `tool_settings.py`
         self.user = FileUser(umask & _FOLDER_MODE)
         self._opening: PipeEnd | None = None

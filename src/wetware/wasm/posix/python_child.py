@@ -19,6 +19,7 @@ from wetware.base.hash_seed import SEED_VARIABLE, SEED_WARNING, asks_for_hash_se
 from wetware.base.process_calls import RUN_AS_COMMAND
 from wetware.errors import LocalError
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.memory.allowances import prepaid_bytes
 from wetware.wasm.memory.memory_budget import TABLE_ELEMENT_BYTES, MemoryBudget
 from wetware.wasm.posix.component_files import share_files
@@ -29,7 +30,6 @@ from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.unsafe.component import ComponentImports
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

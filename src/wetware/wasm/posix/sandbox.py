@@ -23,6 +23,7 @@ from wetware.base.snippet_request import FILES_VARIABLE
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.wasm.file_threads import FILE_THREADS
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
 from wetware.wasm.posix.core.signals import SIGINT, SIGKILL, SIGPIPE, shell_code, signal_set
@@ -35,7 +36,6 @@ from wetware.wasm.posix.tree_usage import TreeUsage
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.sandbox_access import INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -19,10 +19,10 @@ from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories, tree
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
-    from wetware.wasm.wasi2.file_store import FileStore
 
 __all__ = ["SandboxFiles"]
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

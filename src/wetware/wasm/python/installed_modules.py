@@ -17,12 +17,12 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import LimitError, LocalError
-from wetware.wasm.wasi2.saved_files import TMP
+from wetware.wasm.files.saved_files import TMP
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from wetware.wasm.wasi2.saved_files import SavedFiles
+    from wetware.wasm.files.saved_files import SavedFiles
 
 __all__ = [
     "MAX_MODULES",

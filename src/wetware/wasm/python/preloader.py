@@ -12,10 +12,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, ItemsView
 
     from wetware.wasm.caller import Caller, Guest
+    from wetware.wasm.files.file_nodes import Node
+    from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import Store
-    from wetware.wasm.wasi2.file_nodes import Node
-    from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = ["IMPORTS_FILE", "UNUSABLE_MEMORY", "PreloaderProgram"]
 

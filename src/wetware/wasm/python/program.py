@@ -30,6 +30,14 @@ from typing import TYPE_CHECKING, ClassVar, Final, cast
 from wetware.base.installation import SHIPPED_WHEELS
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
+from wetware.wasm.files.file_nodes import (
+    DEVICES,
+    LOCAL_LINK,
+    PROGRAM_FILES_SPACE,
+    StorageSpace,
+    time_zones,
+)
+from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.memory.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
@@ -40,14 +48,6 @@ from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
 from wetware.wasm.value_types import BOOL, U32, Signature, list_of, option, string, tuple_of
-from wetware.wasm.wasi2.file_nodes import (
-    DEVICES,
-    LOCAL_LINK,
-    PROGRAM_FILES_SPACE,
-    StorageSpace,
-    time_zones,
-)
-from wetware.wasm.wasi2.file_tree import FileTree
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

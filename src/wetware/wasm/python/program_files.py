@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_nodes import Node, folder_of
 from wetware.wasm.python.bundle import MAIN_FILE_NAME
 from wetware.wasm.python.command_files import command_folder
-from wetware.wasm.wasi2.file_nodes import Node, folder_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -15,22 +15,22 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
 from wetware.wasm.memory.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi2.descriptors import tree_of
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.saved_files import NO_FILES, SavedEntry, SavedFiles
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from wetware.wasm.caller import Caller, Guest
+    from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.memory_image import MemoryImage
     from wetware.wasm.unsafe.store import Store
-    from wetware.wasm.wasi2.file_tree import FileTree
 
 __all__ = [
     "IdleProcessCapture",

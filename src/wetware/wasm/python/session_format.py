@@ -35,16 +35,16 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from wetware.base.limit_table import LIMITS
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
+from wetware.wasm.files.file_tree import SavedFile
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
 from wetware.wasm.loading.types import PAGE_SIZE
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
-from wetware.wasm.wasi2.file_tree import SavedFile
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from wetware.base.limit_table import Values
-    from wetware.wasm.wasi2.saved_files import SavedFiles
+    from wetware.wasm.files.saved_files import SavedFiles
 
 __all__ = [
     "COMPONENT_PATH",

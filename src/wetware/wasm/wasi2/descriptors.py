@@ -7,23 +7,23 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.process_calls import is_shared_offset
 from wetware.wasm.component.bytes_as_text import decoded_byte_count
+from wetware.wasm.files.file_nodes import STANDARD_DEVICES
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
-from wetware.wasm.wasi2.file_nodes import STANDARD_DEVICES
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.wasi2.io import InputStream, OutputStream
-from wetware.wasm.wasi2.pipes import PipeInput, PipeOutput
+from wetware.wasm.wasi2.pipe_streams import PipeInput, PipeOutput
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.memory.host_memory import HostMemory
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi.setup import OpenDirectory
-    from wetware.wasm.wasi2.file_store import FileStore
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["TYPE_NAMES", "Cursor", "Descriptor", "Entries", "granted_directories", "tree_of"]
 

@@ -23,13 +23,13 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.base.process_calls import is_shared_offset
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.files.tree_paths import resolve
+from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import Descriptor
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.wasi2.local_time import local_time
-from wetware.wasm.wasi2.tree_paths import resolve
-from wetware.wasm.wasi2.tree_storage import check_writable
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller

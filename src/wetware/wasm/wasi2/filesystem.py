@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from blake3 import blake3
 
 from wetware.wasm.component.hostcall import ComponentFunction
+from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
 from wetware.wasm.wasi2.descriptors import (
@@ -32,7 +33,6 @@ from wetware.wasm.wasi2.descriptors import (
     granted_directories,
     tree_of,
 )
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.wasi2.io import OutputStream
 from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
@@ -40,7 +40,7 @@ from wetware.wasm.wasi2.tree_permissions import check_entry, check_open
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
-    from wetware.wasm.wasi2.file_store import FileStore
+    from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.wasi2.io import InputStream
 
 __all__ = [

@@ -17,6 +17,8 @@ from wetware.base.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.deferred_warnings import print_warnings
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
@@ -24,8 +26,6 @@ from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.descriptors import granted_directories
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 from wetware.wasm.wasi2.snippet_input import set_snippet_input

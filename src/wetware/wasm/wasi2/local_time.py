@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi2.file_nodes import TIME_ZONES
+from wetware.wasm.files.file_nodes import TIME_ZONES
 
 if TYPE_CHECKING:
     from zoneinfo import ZoneInfo

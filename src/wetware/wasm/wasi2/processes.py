@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.wasi2.file_types import EINTR
+from wetware.wasm.files.file_types import EINTR
 
 if TYPE_CHECKING:
     from wetware.wasm.component.hostcall import Handler

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.value_types import (
     BOOL,
@@ -43,7 +44,6 @@ from wetware.wasm.value_types import (
     tuple_of,
     variant,
 )
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES
 from wetware.wasm.wasi2.http import signatures as http
 
 if TYPE_CHECKING:

@@ -23,8 +23,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.hostcall import ComponentFunction
+from wetware.wasm.files.file_types import EINTR
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
-from wetware.wasm.wasi2.file_types import EINTR
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.loopback import SocketError, loopback_of
 from wetware.wasm.wasi2.network import ConnectionAttempt, Network

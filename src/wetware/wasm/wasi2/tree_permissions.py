@@ -9,15 +9,15 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING
 
+from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.tree_paths import resolve
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_nodes import Node
     from wetware.wasm.wasi2.descriptors import Descriptor
-    from wetware.wasm.wasi2.file_nodes import Node
 
 __all__ = ["check_entry", "check_open"]
 

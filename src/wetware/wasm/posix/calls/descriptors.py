@@ -8,6 +8,8 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.deferred_warnings import print_warnings
+from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
@@ -16,13 +18,11 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES, SUCCESS
 from wetware.wasm.wasi.listing import Listing
 from wetware.wasm.wasi.poll import EVENT_LAYOUT, NO_CLOCK, REPORTED_WRITABLE_BYTES, parse_subscriptions
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
-from wetware.wasm.wasi2.limit_reports import report_limit
 
 if TYPE_CHECKING:
+    from wetware.wasm.files.file_types import Stat
     from wetware.wasm.hostcall import Attempt
     from wetware.wasm.posix.calls.invocation import Invocation
-    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["HANDLERS", "encode_stat", "time_flags"]
 

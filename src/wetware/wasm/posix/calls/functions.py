@@ -16,13 +16,13 @@ import time
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.limit_reports import report_limit, report_once
 from wetware.wasm.hostcall import Attempt, host_function
 from wetware.wasm.posix.calls import descriptors, paths, processes, table
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
 from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
-from wetware.wasm.wasi2.file_types import FileError
-from wetware.wasm.wasi2.limit_reports import report_limit, report_once
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.wasm.files.file_types import EINTR, MAX_PATH_BYTES, FileError
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.calls.table import WORKING_DIRECTORY
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import Listings
-from wetware.wasm.wasi2.file_types import EINTR, MAX_PATH_BYTES, FileError
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller

@@ -6,6 +6,7 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.calls.table import MAX_STRINGS, MAX_STRINGS_BYTES
 from wetware.wasm.posix.core.process_tree import ESRCH
@@ -13,7 +14,6 @@ from wetware.wasm.posix.forked_memory import ForkedMemory
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.abi import SUCCESS
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from wetware.wasm.hostcall import Attempt

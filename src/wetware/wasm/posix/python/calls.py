@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
 from wetware.wasm.posix.component_view import list_mounts
@@ -22,7 +23,6 @@ from wetware.wasm.posix.python.ports import PassedPort, join_port, passed_port
 from wetware.wasm.posix.python.state import FIRST_SPARE_DESCRIPTOR, PythonState, signals_in, state_of
 from wetware.wasm.posix.python_child import linking_problem
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.guest import schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:

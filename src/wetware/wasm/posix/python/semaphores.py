@@ -12,8 +12,8 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 from weakref import WeakSet, WeakValueDictionary
 
+from wetware.wasm.files.file_types import FileError
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FileError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

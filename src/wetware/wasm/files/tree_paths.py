@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, FileError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from wetware.wasm.wasi2.file_nodes import Node, OpenFile
+    from wetware.wasm.files.file_nodes import Node, OpenFile
 
 __all__ = ["MAX_DEPTH", "PathFinder", "check_move", "is_command", "resolve", "walk"]
 

@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.linux import append_to_file
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
+from wetware.wasm.files.direct_reads import FIRST_KERNEL_FD, DirectReadStore
+from wetware.wasm.files.file_store import CREATE_FLAG, TRUNCATE_FLAG
+from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
+from wetware.wasm.files.host_files import as_file_error
+from wetware.wasm.files.kernel_stat import file_number, open_beneath
+from wetware.wasm.files.spare_descriptors import SPARE_DESCRIPTORS
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.direct_reads import FIRST_KERNEL_FD, DirectReadStore
-from wetware.wasm.wasi2.file_store import CREATE_FLAG, TRUNCATE_FLAG
-from wetware.wasm.wasi2.file_types import MAX_TRANSFER_BYTES, FileError
-from wetware.wasm.wasi2.host_files import as_file_error
-from wetware.wasm.wasi2.kernel_stat import file_number, open_beneath
-from wetware.wasm.wasi2.spare_descriptors import SPARE_DESCRIPTORS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -30,10 +30,9 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.deferred_warnings import defer_warning, withdraw_warning
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS
-from wetware.wasm.wasi2.kernel_stat import (
+from wetware.wasm.files.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
+from wetware.wasm.files.host_locks import HOST_LOCKS
+from wetware.wasm.files.kernel_stat import (
     VISIBLE_MODE_BITS,
     file_number,
     open_beneath,
@@ -41,6 +40,7 @@ from wetware.wasm.wasi2.kernel_stat import (
     stat_fields,
     wasmtime_inode_number,
 )
+from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

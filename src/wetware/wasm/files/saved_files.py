@@ -14,8 +14,8 @@ from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
-from wetware.wasm.wasi2.file_nodes import SavedFile
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
+from wetware.wasm.files.file_nodes import SavedFile
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -12,8 +12,8 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from wetware.wasm.files.file_types import FILETYPE_FIFO, UNLOCKED, FileUser, Stat
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, UNLOCKED, FileUser, Stat
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -17,9 +17,9 @@ import resource
 import threading
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS
-from wetware.wasm.wasi2.kernel_stat import file_number
-from wetware.wasm.wasi2.spare_descriptors import SPARE_DESCRIPTORS
+from wetware.wasm.files.host_locks import HOST_LOCKS
+from wetware.wasm.files.kernel_stat import file_number
+from wetware.wasm.files.spare_descriptors import SPARE_DESCRIPTORS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -23,17 +23,15 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import DIRENT_HEADER
-from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, StorageSpace
-from wetware.wasm.wasi2.file_types import (
+from wetware.wasm.files.file_nodes import Node, OpenFile, SavedFile, StorageSpace
+from wetware.wasm.files.file_types import (
     FILETYPE_FIFO,
     MAX_TRANSFER_BYTES,
     FileError,
     FileUser,
 )
-from wetware.wasm.wasi2.pipes import Pipes
-from wetware.wasm.wasi2.saved_files import (
+from wetware.wasm.files.pipes import Pipes
+from wetware.wasm.files.saved_files import (
     ROOT,
     TMP,
     UNLINKED,
@@ -42,15 +40,17 @@ from wetware.wasm.wasi2.saved_files import (
     SavedFiles,
     is_valid_name,
 )
-from wetware.wasm.wasi2.tree_changes import KINDS, MAX_NUMBER, Change, FilesBuilder, TreeJournal
-from wetware.wasm.wasi2.tree_locks import TreeLocks
-from wetware.wasm.wasi2.tree_paths import PathFinder, check_move, resolve, walk
-from wetware.wasm.wasi2.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
+from wetware.wasm.files.tree_changes import KINDS, MAX_NUMBER, Change, FilesBuilder, TreeJournal
+from wetware.wasm.files.tree_locks import TreeLocks
+from wetware.wasm.files.tree_paths import PathFinder, check_move, resolve, walk
+from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import DIRENT_HEADER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from wetware.wasm.wasi2.file_types import Stat
+    from wetware.wasm.files.file_types import Stat
 
 __all__ = ["FileTree", "SavedFile"]
 

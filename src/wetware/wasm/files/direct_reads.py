@@ -13,10 +13,10 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.file_types import FileError, Stat
+from wetware.wasm.files.kernel_stat import KernelStatLookup, open_entry, stat_entry, stat_fields
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_store import FileStore
-from wetware.wasm.wasi2.file_types import FileError, Stat
-from wetware.wasm.wasi2.kernel_stat import KernelStatLookup, open_entry, stat_entry, stat_fields
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

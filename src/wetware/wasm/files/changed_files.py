@@ -10,14 +10,14 @@ from bisect import bisect_right
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
+from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
-from wetware.wasm.wasi2.tree_paths import walk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from wetware.wasm.wasi2.file_nodes import Node
+    from wetware.wasm.files.file_nodes import Node
 
 __all__ = ["ChangedFiles"]
 

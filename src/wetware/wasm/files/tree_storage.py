@@ -13,17 +13,17 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.files.changed_files import ChangedFiles
+from wetware.wasm.files.file_nodes import Node, StorageSpace
+from wetware.wasm.files.file_types import DEFAULT_UMASK, FILETYPE_FIFO, MAX_PATH_BYTES, FileError
+from wetware.wasm.files.limit_reports import report_limit
+from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.changed_files import ChangedFiles
-from wetware.wasm.wasi2.file_nodes import Node, StorageSpace
-from wetware.wasm.wasi2.file_types import DEFAULT_UMASK, FILETYPE_FIFO, MAX_PATH_BYTES, FileError
-from wetware.wasm.wasi2.limit_reports import report_limit
-from wetware.wasm.wasi2.tree_paths import MAX_DEPTH
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.wasi2.tree_changes import TreeJournal
+    from wetware.wasm.files.tree_changes import TreeJournal
 
 __all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]
 

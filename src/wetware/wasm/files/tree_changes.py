@@ -13,9 +13,8 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_types import FILETYPE_FIFO
-from wetware.wasm.wasi2.saved_files import (
+from wetware.wasm.files.file_types import FILETYPE_FIFO
+from wetware.wasm.files.saved_files import (
     CHUNK_BYTES,
     ITEM_BYTES,
     NO_FILES,
@@ -25,11 +24,12 @@ from wetware.wasm.wasi2.saved_files import (
     SavedNode,
     is_valid_name,
 )
+from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from wetware.wasm.wasi2.file_nodes import Node
+    from wetware.wasm.files.file_nodes import Node
 
 __all__ = ["KINDS", "MAX_NUMBER", "SNAPSHOT", "Change", "FilesBuilder", "TreeJournal"]
 

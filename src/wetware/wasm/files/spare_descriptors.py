@@ -21,8 +21,8 @@ import threading
 from typing import Final
 
 from wetware.base.range_locks import F_OFD_SETLK, UNLOCKED, range_lock_request
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS, is_locked, reopen
-from wetware.wasm.wasi2.kernel_stat import file_number
+from wetware.wasm.files.host_locks import HOST_LOCKS, is_locked, reopen
+from wetware.wasm.files.kernel_stat import file_number
 
 __all__ = ["SPARE_DESCRIPTORS", "SpareDescriptors"]
 

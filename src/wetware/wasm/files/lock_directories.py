@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.wasm.wasi2.file_types import UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.files.file_types import UNLOCKED, WRITE_LOCK, FileError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.wasm.engine import Engine, wat_to_wasm
+from wetware.wasm.files.borrowed_files import BorrowingStore
+from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
+from wetware.wasm.files.file_store_wrappers import build_wasi_wrapper_module
 from wetware.wasm.unsafe.store import LinkedModule, Linker, Store
-from wetware.wasm.wasi2.borrowed_files import BorrowingStore
-from wetware.wasm.wasi2.delayed_closes import DELAYED_CLOSES
-from wetware.wasm.wasi2.file_store_wrappers import build_wasi_wrapper_module
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.wasi.setup import WasiSetup
-    from wetware.wasm.wasi2.file_store import FileStore
 
 __all__ = ["FileStores"]
 

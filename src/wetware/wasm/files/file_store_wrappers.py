@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
 from wetware.wasm.unsafe.store import HelperFunction, Instance
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
-from wetware.wasm.wasi2.file_types import MAX_PATH_BYTES
 
 __all__ = [
     "DATA_ADDRESS",

@@ -34,8 +34,8 @@ from wetware.base.range_locks import (
     lock_holder,
     range_lock_request,
 )
-from wetware.wasm.wasi2.kernel_stat import file_number
-from wetware.wasm.wasi2.lock_directories import SQLITE_LOCK_BYTES, SQLITE_MAGIC
+from wetware.wasm.files.kernel_stat import file_number
+from wetware.wasm.files.lock_directories import SQLITE_LOCK_BYTES, SQLITE_MAGIC
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence

@@ -30,11 +30,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import InternalError
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.file_threads import FILE_THREADS
-from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
-from wetware.wasm.wasi2.delayed_closes import DELAYED_CLOSES
-from wetware.wasm.wasi2.file_store_wrappers import (
+from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
+from wetware.wasm.files.file_store_wrappers import (
     DATA_ADDRESS,
     IO_VECTOR_ADDRESS,
     PATH_ADDRESS,
@@ -43,7 +40,7 @@ from wetware.wasm.wasi2.file_store_wrappers import (
     TEXT_ADDRESS,
     wrapper_function,
 )
-from wetware.wasm.wasi2.file_types import (
+from wetware.wasm.files.file_types import (
     DEFAULT_UMASK,
     EILSEQ,
     ENOLCK,
@@ -53,13 +50,16 @@ from wetware.wasm.wasi2.file_types import (
     FileUser,
     Stat,
 )
-from wetware.wasm.wasi2.host_files import HostFiles, as_file_error
-from wetware.wasm.wasi2.host_locks import HOST_LOCKS
-from wetware.wasm.wasi2.kernel_stat import VISIBLE_MODE_BITS, file_number
-from wetware.wasm.wasi2.limit_reports import report_limit
-from wetware.wasm.wasi2.lock_directories import LockDirectories
-from wetware.wasm.wasi2.nested_grants import NestedGrants
-from wetware.wasm.wasi2.tree_paths import MAX_LINKS
+from wetware.wasm.files.host_files import HostFiles, as_file_error
+from wetware.wasm.files.host_locks import HOST_LOCKS
+from wetware.wasm.files.kernel_stat import VISIBLE_MODE_BITS, file_number
+from wetware.wasm.files.limit_reports import report_limit
+from wetware.wasm.files.lock_directories import LockDirectories
+from wetware.wasm.files.nested_grants import NestedGrants
+from wetware.wasm.files.tree_paths import MAX_LINKS
+from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

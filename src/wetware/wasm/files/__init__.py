@@ -1,0 +1,1 @@
+"""The files of a sandbox: an in-memory tree (`file_tree.py`), and granted directories (`file_store.py`)."""
