@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from wetware.wasm.buffers import CHUNK_BYTES, Chunks, copy_range
 from wetware.wasm.files.file_types import FILETYPE_FIFO, UNLOCKED, FileUser, Stat
 from wetware.wasm.wasi import abi
 
@@ -90,7 +91,7 @@ class Node:
     Attributes:
         kind: The preview 1 file type.
         content: A file's or pipe's bytes, a folder's nodes by name, a link's target, or for a device a
-            function that returns a given number of bytes.
+            function that returns a given number of bytes. A large writable file has `Chunks`.
         mode: The permission bits. They are not enforced, because a guest runs as root.
         packed: The content of one of the program's files, encoded as text for the engine. It becomes None
             when the file is first accessed.
@@ -151,8 +152,29 @@ class Node:
             )
         )
 
+    def write(self, offset: int, content: bytes) -> None:
+        """Replace or append bytes of a writable file. The offset must not lie beyond its end."""
+        kept = self.content
+        end = offset + len(content)
+        if not isinstance(kept, Chunks):
+            if end < CHUNK_BYTES:
+                kept[offset:end] = content
+                return
+            kept = self.content = Chunks(kept)
+        kept.write(offset, content)
+
+    def resize(self, size: int) -> None:
+        """Truncate a writable file, or extend it with zeros."""
+        kept = self.content
+        if size < CHUNK_BYTES:
+            self.content = bytearray(copy_range(kept, 0, size).ljust(size, b"\0"))
+            return
+        if not isinstance(kept, Chunks):
+            kept = self.content = Chunks(kept)
+        kept.resize(size)
+
     def trim(self) -> None:
-        """Free spare capacity after the content has shrunk. Python would keep it, and it is not charged."""
+        """Free the spare capacity of a folder or pipe that has shrunk, because it is not charged."""
         count = len(self.content)
         if self.is_folder:
             if sys.getsizeof(self.content) > 256 + 160 * count:

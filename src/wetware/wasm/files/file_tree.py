@@ -253,7 +253,10 @@ class FileTree(TreeLocks):
             elif not node.is_folder:
                 for chunk in entry.chunks:
                     self._storage.prepare_write(node, len(chunk), 0, 0)
-                    node.content += chunk
+                    if kind == FILETYPE_FIFO:
+                        node.content += chunk
+                    else:
+                        node.write(len(node.content), chunk)
         elif node.space is not folder.space:
             raise FileError(abi.EXDEV)
         self._storage.link([folder], entry.name, node, saved=True)
@@ -294,7 +297,8 @@ class FileTree(TreeLocks):
                 raise FileError(abi.EISDIR)
             check_writable(node)
             self._storage.prepare_write(node, len(content) - len(node.content), 0, len(content))
-            node.content = bytearray(content)
+            node.resize(0)
+            node.write(0, content)
         return node
 
     # --- names
@@ -423,11 +427,11 @@ class FileTree(TreeLocks):
         node = self._accessible_file_node(descriptor, writes=True)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             return len(content)
-        kept, end = node.content, offset + len(content)
-        if offset > len(kept):
+        end = offset + len(content)
+        if offset > len(node.content):
             self._storage.resize(node, offset)
-        self._storage.prepare_write(node, max(0, end - len(kept)), offset, end)
-        kept[offset:end] = content
+        self._storage.prepare_write(node, max(0, end - len(node.content)), offset, end)
+        node.write(offset, content)
         return len(content)
 
     def read_text(self, descriptor: int, length: int, offset: int) -> bytes:

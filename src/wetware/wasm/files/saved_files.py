@@ -14,6 +14,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
+from wetware.wasm.buffers import CHUNK_BYTES
 from wetware.wasm.files.file_nodes import SavedFile
 from wetware.wasm.files.file_types import MAX_PATH_BYTES
 
@@ -34,7 +35,6 @@ __all__ = [
     "is_valid_name",
 ]
 
-CHUNK_BYTES: Final = 64 << 10
 ITEM_BYTES: Final = 256
 """The memory that is counted for a node, and for a name."""
 MAX_SAVED_PATH_CHARACTERS: Final = 32 << 20

@@ -215,9 +215,5 @@ class TreeStorage:
 
     def resize(self, node: Node, size: int) -> None:
         """Truncate a file, or extend it with zeros. Raises `FileError`."""
-        self.prepare_write(node, more := size - len(node.content), min(size, len(node.content)), size)
-        if more > 0:
-            node.content.extend(bytes(more))
-        else:
-            del node.content[size:]
-            node.trim()
+        self.prepare_write(node, size - len(node.content), min(size, len(node.content)), size)
+        node.resize(size)
