@@ -13,6 +13,7 @@ CREATE = 1
 
 def new_file():
     tree = FileTree(StorageSpace(), lambda _size: True)
+    tree.mount("tmp", tree.new_folder(StorageSpace()))
     return tree, tree.open(3, 1, "f", CREATE, read=True, write=True)
 
 
