@@ -1,4 +1,4 @@
-"""Common file operations make few host calls, and avoid the engine's slow file system."""
+"""Common file operations make few host calls."""
 
 import fcntl
 
@@ -6,7 +6,6 @@ from guests_fixtures import PYTHON_GUESTS
 
 import wetware
 from wetware.wasm.fiber import Fiber
-from wetware.wasm.files.file_store import FileStore
 
 pytestmark = PYTHON_GUESTS
 
@@ -48,13 +47,11 @@ async def test_closing_a_file_releases_its_lock_without_a_further_call(node, tmp
     assert locked[-1] == locked[-2], "the lock has outlasted the call that dropped the handle"
 
 
-async def test_only_appending_writes_through_the_engine(node, tmp_path, monkeypatch):
-    calls = record_calls(monkeypatch, FileStore, "_call")
+async def test_large_writes_and_appends_reach_a_granted_file(node, tmp_path):
     source = "with open('/data/a', {!r}) as file: file.write(bytes(range(256)) * 300)"
     for count, mode in enumerate(("wb", "ab"), 1):
         assert (await node.run(source.format(mode), **granting(tmp_path))).ok
         assert (tmp_path / "a").read_bytes() == bytes(range(256)) * 300 * count
-        assert bool({"write_text", "fd_pwrite"} & {*calls}) == (mode == "ab")
 
 
 LISTING = """
@@ -70,12 +67,10 @@ for name in ("0", "..", "../secret", "link"):
 """
 
 
-async def test_listing_avoids_the_engine_and_stays_inside_the_grant(node, tmp_path, monkeypatch):
+async def test_listing_stays_inside_the_grant(node, tmp_path):
     (granted := tmp_path / "granted").mkdir()
     for path in (tmp_path / "secret", *(granted / str(number) for number in range(50))):
         path.write_text("abc")
     (granted / "link").symlink_to("../secret")
-    calls = record_calls(monkeypatch, FileStore, "_call")
     done = await node.run(LISTING, **granting(granted))
     assert (done.stdout, done.stderr) == ("0 3\n", "")
-    assert calls.count("path_filestat_get") < 25

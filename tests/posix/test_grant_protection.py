@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import time
+from types import SimpleNamespace
 
 import pytest
 from shared_files import sandbox_process
@@ -13,7 +14,6 @@ from wetware.errors import InternalError, WetwareError
 from wetware.wasm.engine import parse_text_format
 from wetware.wasm.file_threads import FileThreads
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.files.host_files import HostFiles
 from wetware.wasm.files.nested_grants import NestedGrants
 from wetware.wasm.linux_capabilities import read_capabilities
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
@@ -180,12 +180,19 @@ async def test_file_that_a_core_module_writes_loses_its_setuid_bits(tmp_path, is
     (file := tmp_path / "new").write_text("old")
     file.chmod(0o6750)
     granted, before = Dir(tmp_path, "/w", writable=True), read_capabilities()
-    with sandbox_process(granted) as files:  # another caller may have started the engine's thread
-        files.mkdir("/w/folder", 0o755)
-    assert read_capabilities() == before
     async with Node() as node:
         await node.run(parse_text_format(WRITING.encode()), dirs=[granted], isolation=isolation)
     assert (file.read_text(), file.stat().st_mode & 0o7777) == ("new", 0o750)
+    assert read_capabilities() == before
+
+
+def test_setuid_bit_that_is_set_while_a_guest_has_the_file_open_ends_with_its_next_write(tmp_path):
+    granted = Dir(tmp_path, "/w", writable=True)
+    with sandbox_process(granted) as files, files.open("/w/new", CREATE, write=True) as file:
+        file.write_at(b"first", 0)
+        (tmp_path / "new").chmod(0o4750)
+        file.write_at(b"second", 0)
+    assert (tmp_path / "new").stat().st_mode & 0o7777 == 0o750
 
 
 def test_file_store_refuses_a_caller_without_its_lock(tmp_path):
@@ -196,20 +203,17 @@ def test_file_store_refuses_a_caller_without_its_lock(tmp_path):
                 call()
 
 
-def test_listing_on_the_calling_thread_equals_that_of_the_engine(tmp_path, grants, monkeypatch):
+def test_listing_has_every_name_and_continues_at_a_cookie(tmp_path, grants):
     os.mkfifo(tmp_path / "pipe-é")
     (tmp_path / "free" / os.fsdecode(b"\xff")).touch()
     with sandbox_process(*grants) as files, files.open("/w", DIRECTORY) as folder:
-
-        def listings():  # without the inode numbers, which the engine derives differently
-            found = [folder.entries(cookie)[0] for cookie in (0, 1, 4, 99)]
-            return [[(*each[:2], raw[each[2] : each[3]]) for each in entries(raw)] for raw in found]
-
-        ours = listings()
-        assert "fd_readdir" not in files.sandbox.store._functions
+        found = [folder.entries(cookie)[0] for cookie in (0, 1, 4, 99)]
+        whole, *rests = [[(*each[:2], raw[each[2] : each[3]]) for each in entries(raw)] for raw in found]
         assert ("\ufffd", abi.FILETYPE_REGULAR) in files.list_folder("/w/free")
-        monkeypatch.setattr(HostFiles, "entries", lambda *_: None)
-        assert ours == listings()
+    kinds = {name: kind for _, kind, name in whole}
+    assert list(kinds) == [b".", b"..", *(os.fsencode(each.name) for each in tmp_path.iterdir())]
+    assert [kinds[name] for name in ("pipe-é".encode(), b"free", b"own", b"alias")] == [0, 3, 4, 7]
+    assert rests == [whole[1:], whole[4:], []]
 
 
 UNLINKING = f"""(module
@@ -237,14 +241,15 @@ async def test_file_calls_on_the_engines_threads_count_as_cpu_time(tmp_path, kin
         assert time.process_time() - begun < 2.5
 
 
-async def test_file_methods_pay_for_the_engines_threads(tmp_path, monkeypatch):
+async def test_file_methods_count_as_cpu_time(tmp_path, monkeypatch):
     readings = itertools.count(step=1000 * 10**9)
     async with (
         Node() as node,
         node.interpreter(dirs=[Dir(tmp_path, "/w", writable=True)], limits={"cpu": 100}) as session,
     ):
         await session.files.mkdir("/w/cheap")
-        monkeypatch.setattr(FileThreads, "_read", lambda _: (next(readings),) * 2)
+        clock = SimpleNamespace(thread_time_ns=lambda: next(readings), time_ns=time.time_ns)
+        monkeypatch.setattr("wetware.wasm.posix.sandbox.time", clock)
         with pytest.raises(WetwareError, match="cpu limit"):
             await session.files.mkdir("/w/expensive")
 

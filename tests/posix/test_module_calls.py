@@ -6,7 +6,6 @@ import pytest
 
 from wetware import Node
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.loading.compiler import Compiler
 from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.posix.calls import functions, processes, table
@@ -224,12 +223,9 @@ async def test_fork_needs_the_export_for_children(child):
 
 
 @pytest.mark.slow
-async def test_granted_file_is_read_without_the_engine(tmp_path, monkeypatch):
+async def test_granted_file_is_read_in_parts(tmp_path):
     (tmp_path / "f").write_text("abcd")
-    names, through_engine = [], FileStore._call
-    monkeypatch.setattr(FileStore, "_call", lambda *given: names.append(given[1]) or through_engine(*given))
     copy = ok("fd_read", word(8), 40, 1, 0) + ok("fd_write", 1, 40, 1, 0)
     opened = ok("file_open", HERE, 100, 7, 0, 0, 8) + store(40, 200) + store(44, 2)
     content = module(opened, copy, ok("fd_filestat_get", word(8), 300), copy, text="/data/f")
     assert (await check(content, dirs={"/data": tmp_path})).stdout == "abcd"
-    assert not names

@@ -39,7 +39,7 @@ async def interpreter_symbols():
     with_images = engine.create_companion_engine(ImageMemories())
     compiler = Compiler(engine, open_cache(None)).create_interpreter_compiler(with_images)
     try:
-        path = await runner.component_path(compiler, ComponentLinkage(with_images, engine))
+        path = await runner.component_path(compiler, ComponentLinkage(with_images))
     finally:
         await compiler.close()
     module = SharedLibrary.read("main", linked_component.main_module(path.read_bytes())[1], interface=True)

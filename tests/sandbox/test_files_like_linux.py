@@ -18,7 +18,6 @@ from shared_files import sandbox_process
 from wetware import Dir, Node
 from wetware.base.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
 from wetware.wasm.files import delayed_closes, host_locks
-from wetware.wasm.files.direct_reads import DirectReadStore
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.unsafe.engine import parse_text_format
 
@@ -406,19 +405,20 @@ def test_lock_of_the_embedding_program_is_found_behind_that_of_another_holder(tm
 def test_no_transaction_can_start_while_a_guest_closes_the_database(
     tmp_path, dirs, database, monkeypatch, write
 ):
-    finish, outcomes = DirectReadStore._finish_close, []
+    close, outcomes = os.close, []
 
-    def begin_and_finish(*arguments):
+    def begin_and_close(descriptor):
         try:
             outcomes.append(database.execute("begin immediate"))
         except sqlite3.OperationalError as error:
             outcomes.append(str(error))
-        finish(*arguments)
+        close(descriptor)
 
     with sandbox_process(*dirs) as files, monkeypatch.context() as patch:
-        patch.setattr(DirectReadStore, "_finish_close", begin_and_finish)
-        files.open("/data/a.db", write=write).release()
-    assert outcomes == ["database is locked"]
+        opened = files.open("/data/a.db", write=write)
+        patch.setattr(os, "close", begin_and_close)
+        opened.release()
+    assert outcomes == ["database is locked"] * 2  # before closing the file, and then its guard
     database.execute("begin exclusive")
     assert open_count(tmp_path / "a.db") == 1
 

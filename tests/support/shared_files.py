@@ -1,13 +1,11 @@
 """A sandbox's files without a guest, for tests of `wasm/posix/`."""
 
 import contextlib
-import functools
 from types import SimpleNamespace
 
 from wetware.wasm.component.handles import Handles
-from wetware.wasm.engine import Engine
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
-from wetware.wasm.files.file_store_factory import FileStores
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.host_memory import HostMemory
@@ -32,18 +30,13 @@ class FakeProcess:
         return True
 
 
-@functools.cache
-def _stores():
-    return FileStores(Engine())
-
-
 @contextlib.contextmanager
 def sandbox_process(*directories):
     """Yield the files of a process in a new sandbox with these granted directories."""
     root = FakeProcess()
     root.wasi = WasiSetup(["test"], None, directories)
     if directories:
-        root.handles = Handles(HostMemory(), _stores().open(root, root.wasi))
+        root.handles = Handles(HostMemory(), FileStore(root.limits.descriptors, root.wasi.directories))
     tree = FileTree(StorageSpace(), root.charge_memory)
     tree.mount("dev", DEVICES)
     tree.mount("tmp", tree.new_folder(StorageSpace()))

@@ -1,12 +1,10 @@
 """Directories are read completely, and returned in chunks of any size."""
 
 import struct
-from types import SimpleNamespace
 
 import pytest
 
-from wetware.wasm.engine import Engine
-from wetware.wasm.files.file_store_factory import FileStores
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
@@ -77,10 +75,8 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     names = {f"file-{number}" for number in range(500)}
     for name in names:
         (tmp_path / name).touch()
-    engine = Engine()
-    fiber = SimpleNamespace(limits=SimpleNamespace(descriptors=64))
     directories = [Directory(tmp_path, "/", writable=True)]
-    files = FileStores(engine).open(fiber, WasiSetup(["a"], directories=directories))
+    files = FileStore(64, WasiSetup(["a"], directories=directories).directories)
     files.lock.acquire()
     found = Entries(Descriptor(files, files.roots[0], frozenset()), HostMemory())
     seen = set()

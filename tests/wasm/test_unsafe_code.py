@@ -25,9 +25,8 @@ PLAIN_CTYPES = {
 }
 """The names in `ctypes` with which a module can make a system call, but cannot use an address."""
 CTYPES_USERS = {
-    **dict.fromkeys(
-        ("base/linux.py", "cli/checks.py", "host/heap.py", "wasm/files/kernel_stat.py"), PLAIN_CTYPES
-    ),
+    **dict.fromkeys(("base/linux.py", "cli/checks.py", "host/heap.py"), PLAIN_CTYPES),
+    **dict.fromkeys(("wasm/files/confined_paths.py", "wasm/files/kernel_stat.py"), PLAIN_CTYPES),
     "wasm/linux_capabilities.py": PLAIN_CTYPES | {"PyDLL"},
     # These two take the address of the host's own data, for the kernel and for a comparison.
     "wasm/isolation/system_calls.py": PLAIN_CTYPES | {"addressof"},
@@ -159,7 +158,6 @@ def test_structure_layouts_match_the_installed_wasmtime(layout, name, fields):
 def test_sizes_and_payload_offsets_match_the_installed_wasmtime():
     sizes = {
         "wasmtime_val": capi.VAL_SIZE,
-        "wasmtime_val_raw": capi.RAW_VAL_SIZE,
         "wasmtime_extern": capi.EXTERN_SIZE,
         "wasmtime_instance": capi.INSTANCE_SIZE,
         "wasmtime_component_instance": capi.INSTANCE_SIZE,

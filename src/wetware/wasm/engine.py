@@ -151,7 +151,7 @@ class Engine(NativeEngine):
         subprocesses: Whether it runs only core modules as subprocesses (`PULLEY_STACK_BYTES`).
 
     Attributes:
-        before_close: Functions that delete stores which have outlived their processes.
+        before_close: Functions that close files which have outlived their processes.
         pulley_stack_bytes: The charge for the stack that Pulley allocates for a store; 0 for native code.
         target: The machine that the engine compiles for, as text for cache keys.
     """

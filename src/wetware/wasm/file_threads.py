@@ -1,8 +1,8 @@
 """The threads to which wasmtime hands file calls: their CPU time and their privileges.
 
 All processes share these threads, and wasmtime does not say for whom they work. So their time is attributed
-only while one caller uses them: no process pays for another. To keep the rest small, `files/file_store.py`
-does the expensive work on the calling thread. An isolated worker is measured as a whole instead.
+only while one caller uses them: no process pays for another. An isolated worker is measured as a whole
+instead. Only core modules that are not subprocesses make such calls; all others use `files/file_store.py`.
 
 Any file call may start such a thread, which inherits the caller's Linux capabilities. So every caller goes
 without `CAP_FSETID`, with which a guest of root could rewrite a file and leave its setuid bit in place.
@@ -30,7 +30,6 @@ _CAP_FSETID: Final = 1 << 4
 
 
 class _Caller(threading.local):
-    attributed_ns = 0
     capabilities: CapabilitySets = ()  # to restore
     lacks_fsetid = False
 
@@ -79,13 +78,7 @@ class FileThreads:
             if start is None or (end := self._read()) is None:
                 return 0
         # The caller waits for each call. Any further time is that of another library's threads of this name.
-        spent = max(0, min(end[0] - start[0], end[1] - start[1]))
-        self._caller.attributed_ns += spent
-        return spent
-
-    def caller_cpu_ns(self) -> int:
-        """Return this thread's CPU time, including all that `leave` has attributed to it."""
-        return time.thread_time_ns() + self._caller.attributed_ns
+        return max(0, min(end[0] - start[0], end[1] - start[1]))
 
     def _read(self) -> tuple[int, int] | None:
         try:

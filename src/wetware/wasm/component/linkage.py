@@ -12,13 +12,13 @@ Invariants:
 from __future__ import annotations
 
 import re
-import threading
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.wasm.component.handles import Handles
-from wetware.wasm.files.file_store_factory import FileStores
+from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
@@ -186,39 +186,21 @@ def _known_functions(interface: ImportedInterface, *, numbered: bool) -> Iterato
 
 
 class ComponentLinkage:
-    """Creates the linkers for one engine's components, and the file stores for their processes.
+    """Creates the linkers for one engine's components, and the resource tables of their processes."""
 
-    `for_files` is the engine that the file stores use. By default it is the components' engine.
-    """
-
-    def __init__(self, engine: Engine, for_files: Engine | None = None) -> None:
+    def __init__(self, engine: Engine) -> None:
         self.engine = engine
-        self._for_files = for_files or engine
-        self._files: FileStores | None = None
-        self._lock = threading.Lock()
+        engine.before_close.append(DELAYED_CLOSES.close_unlocked)
 
     def handles(self, fiber: Guest) -> Handles:
         """Create the resource table of a new process, and open the process's granted directories.
 
         Raises `LocalError` if a directory cannot be opened.
         """
-        files = self.precompile_helpers(fiber)
         memory = HostMemory(fiber, is_subprocess=fiber.program.is_subprocess)
-        if files is None or fiber.wasi is None:
+        if not fiber.has_files or fiber.wasi is None:
             return Handles(memory)
-        return Handles(memory, files.open(fiber, fiber.wasi))
-
-    def precompile_helpers(self, fiber: Guest) -> FileStores | None:
-        """Return the factory for file stores, which is compiled on first use.
-
-        Return None if the process has no granted directories.
-        """
-        if not fiber.has_files:
-            return None
-        with self._lock:
-            if self._files is None:
-                self._files = FileStores(self._for_files)
-            return self._files
+        return Handles(memory, FileStore(fiber.limits.descriptors, fiber.wasi.directories))
 
     def linker(
         self,

@@ -75,9 +75,6 @@ class ComponentProgramBase(Program):
         self._linkage = linkage
         self._linker = linker
 
-    def precompile_helpers(self, fiber: Guest) -> None:
-        self._linkage.precompile_helpers(fiber)
-
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         fiber.open_channel(abi.CHANNEL_DESCRIPTOR)  # a component has no descriptor numbers that could clash
         fiber.handles = self._linkage.handles(fiber)

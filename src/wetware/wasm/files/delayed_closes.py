@@ -22,7 +22,7 @@ from wetware.wasm.files.kernel_stat import file_number
 from wetware.wasm.files.spare_descriptors import SPARE_DESCRIPTORS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
 __all__ = ["DELAYED_CLOSES", "DelayedCloses"]
 
@@ -35,11 +35,10 @@ def _max_files() -> int:
 
 
 class _Group(NamedTuple):
-    """One guest's descriptors, the `file_number` of their files, and the function that closes its store."""
+    """One guest's descriptors, and the `file_number` of their files."""
 
     descriptors: Sequence[int]
     numbers: frozenset[int]
-    close_store: Callable[[], None]
 
 
 class DelayedCloses:
@@ -53,15 +52,15 @@ class DelayedCloses:
         self._groups: list[_Group] = []
         self._lock = threading.Lock()
 
-    def add(self, descriptors: Sequence[int], close_store: Callable[[], None]) -> None:
-        """Close the host's descriptors and call `close_store`, once none of the files is locked."""
+    def add(self, descriptors: Sequence[int]) -> None:
+        """Close the host's descriptors, once none of the files is locked."""
         numbers = frozenset(file_number(os.fstat(each)) for each in descriptors)
         self.close_unlocked()
-        if HOST_LOCKS.close(descriptors, close_store, at_risk=False):
+        if HOST_LOCKS.close(descriptors, at_risk=False):
             return
         with self._lock:
             if sum(len(each.descriptors) for each in self._groups) < _max_files():
-                self._groups.append(_Group(descriptors, numbers, close_store))
+                self._groups.append(_Group(descriptors, numbers))
                 return
         _log.warning(
             "closing a guest's file has released this program's POSIX lock on it, such as that of an SQLite "
@@ -70,7 +69,6 @@ class DelayedCloses:
         for each in descriptors:
             with contextlib.suppress(OSError):
                 os.close(each)
-        close_store()
 
     def close_unlocked(self) -> None:
         """Close the groups and the spare descriptors that are no longer locked."""
@@ -83,9 +81,7 @@ class DelayedCloses:
             at_risk = sum(len(each.descriptors) for each in groups) >= _MANY_FILES
             locked: set[frozenset[int]] = set()  # a check can take long, and most groups have the same file
             for each in groups:
-                if each.numbers in locked or not HOST_LOCKS.close(
-                    each.descriptors, each.close_store, at_risk=at_risk
-                ):
+                if each.numbers in locked or not HOST_LOCKS.close(each.descriptors, at_risk=at_risk):
                     locked.add(each.numbers)
                     self._groups.append(each)
 

@@ -398,10 +398,6 @@ class FileTree(TreeLocks):
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
         return self._existing_node(directory, path, lookup).stat()
 
-    def stat_for_identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
-        """Return a file's metadata, like `stat` or, with a path, `stat_at`."""
-        return self.stat(descriptor) if path is None else self.stat_at(descriptor, lookup, path)
-
     # --- content
     def _accessible_file_node(self, descriptor: int, *, writes: bool = False) -> Node:
         found = self._open[descriptor]

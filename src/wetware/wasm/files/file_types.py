@@ -2,7 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+import contextlib
+import errno
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.wasm.wasi import abi
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 __all__ = [
     "DEFAULT_UMASK",
@@ -19,6 +26,8 @@ __all__ = [
     "FileError",
     "FileUser",
     "Stat",
+    "as_file_error",
+    "file_error",
 ]
 
 MAX_TRANSFER_BYTES: Final = 256 * 1024
@@ -72,14 +81,25 @@ _ERROR_CODE_BY_ERRNO: Final = {
     75: "cross-device",
     76: "not-permitted",
 }
+_ERRNO_BY_HOST_ERRNO: Final[dict[int | None, int]] = {
+    **{number: getattr(abi, name) for number, name in errno.errorcode.items() if hasattr(abi, name)},
+    errno.EDQUOT: 19,
+    errno.EILSEQ: EILSEQ,
+    errno.EMLINK: 34,
+    errno.ENFILE: abi.EMFILE,
+    errno.ENOLCK: ENOLCK,
+    errno.ENXIO: ENXIO,
+    errno.EOVERFLOW: abi.EINVAL,
+    errno.ETXTBSY: 74,
+}
 
 
 class FileError(OSError):
     """A failed file operation. `number` is its preview 1 errno, and `code` its `wasi:filesystem` code."""
 
-    def __init__(self, errno: int) -> None:
-        self.code = _ERROR_CODE_BY_ERRNO.get(errno, "unsupported")
-        self.number = errno
+    def __init__(self, number: int) -> None:
+        self.code = _ERROR_CODE_BY_ERRNO.get(number, "unsupported")
+        self.number = number
         super().__init__(0, self.code)
 
     def copy(self) -> FileError:
@@ -89,6 +109,24 @@ class FileError(OSError):
         until the next full garbage collection.
         """
         return FileError(self.number)
+
+
+def file_error(error: OSError | OverflowError) -> FileError:
+    """Convert the error of a system call. An `OverflowError` means a number that the kernel cannot take."""
+    if isinstance(error, FileError):
+        return error.copy()
+    if isinstance(error, OverflowError):
+        return FileError(abi.EINVAL)
+    return FileError(_ERRNO_BY_HOST_ERRNO.get(error.errno, abi.EIO))
+
+
+@contextlib.contextmanager
+def as_file_error() -> Iterator[None]:
+    """Convert the errors of system calls with `file_error`."""
+    try:
+        yield
+    except (OSError, OverflowError) as error:
+        raise file_error(error) from None
 
 
 class FileUser:

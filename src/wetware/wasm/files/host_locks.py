@@ -38,7 +38,7 @@ from wetware.wasm.files.kernel_stat import file_number
 from wetware.wasm.files.lock_directories import SQLITE_LOCK_BYTES, SQLITE_MAGIC
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from wetware.wasm.wasi.setup import OpenDirectory
 
@@ -145,8 +145,8 @@ class HostLocks:
             (not size % _MIN_PAGE_BYTES and _is_database(descriptor)) or is_locked(descriptor)
         )
 
-    def close(self, descriptors: Sequence[int], close_others: Callable[[], None], *, at_risk: bool) -> bool:
-        """Close descriptors, and the engine's for the same files. Return False if they must stay open.
+    def close(self, descriptors: Sequence[int], *, at_risk: bool) -> bool:
+        """Close descriptors. Return False if they must stay open.
 
         They also must while another process's lock prevents a guard, unless the caller accepts that risk.
         """
@@ -160,12 +160,9 @@ class HostLocks:
                     with contextlib.suppress(OSError):
                         range_lock_request(guard, F_OFD_SETLK, UNLOCKED, 0, 0)
                 return False
-            try:
-                close_others()
-            finally:
-                for each in (*descriptors, *map(self._guards.pop, guards)):
-                    with contextlib.suppress(OSError):
-                        os.close(each)
+            for each in (*descriptors, *map(self._guards.pop, guards)):
+                with contextlib.suppress(OSError):
+                    os.close(each)
         return True
 
     def _guards_for(self, descriptors: Sequence[int]) -> dict[int, int]:

@@ -1,4 +1,4 @@
-"""Protects a read-only grant inside a writable one, through which the engine would allow any change.
+"""Protects a read-only grant inside a writable one, through which the kernel would allow any change.
 
 Invariants:
 
@@ -82,7 +82,7 @@ class NestedGrants:
                 self._immovable.update(chain)
         self._grants = {*self._writable, *self.protected}
 
-    def protects_entry(self, folder: int, name: str, *, content: bool, place: bool) -> bool:
+    def protects_entry(self, folder: int, name: bytes, *, content: bool, place: bool) -> bool:
         """Return whether an entry of an open folder must not change. It need not exist.
 
         Args:
@@ -94,7 +94,7 @@ class NestedGrants:
         if self._protects_folder(folder):
             return True
         try:
-            found = os.lstat(name.encode(errors="replace"), dir_fd=folder)
+            found = os.lstat(name, dir_fd=folder)
         except FileNotFoundError:
             return False
         return (place and _identity(found) in self._immovable) or (content and self._protects_inode(found))

@@ -81,7 +81,7 @@ class SpareDescriptors:
         with self._lock:
             for number, kinds in list(self.files.items()):
                 idle = [each for descriptors in kinds.values() for each in descriptors]
-                if HOST_LOCKS.close(idle, lambda: None, at_risk=False):
+                if HOST_LOCKS.close(idle, at_risk=False):
                     del self.files[number]
 
 

@@ -60,7 +60,7 @@ _CPU_GRACE_SECONDS: Final = 2
 MAX_REUSED_CPU_SECONDS: Final = 30
 """A worker that has used this much CPU time gets no further run, because `RLIMIT_CPU` counts them all."""
 _SPARE_DESCRIPTORS: Final = 256
-"""For the engine, which can hold one descriptor for each component of a path that it resolves."""
+"""For resolving a path, which can take one descriptor for each of its components."""
 _HOST_DESCRIPTORS_PER_FILE: Final = 4
 _MAX_PENDING_SIGNALS: Final = 64
 

@@ -133,10 +133,10 @@ class Engines:
 
         key = worker, command and not worker
         if key not in self._interpreters:
-            for_files, _ = self.component_engine_and_linkage()
-            engine = self.core if worker else for_files
+            for_components, _ = self.component_engine_and_linkage()
+            engine = self.core if worker else for_components
             other = engine.create_companion_engine(ImageMemories(), command=key[1])
-            self._interpreters[key] = ComponentLinkage(other, for_files)
+            self._interpreters[key] = ComponentLinkage(other)
         return self._interpreters[key]
 
     def component_engine_and_linkage(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:

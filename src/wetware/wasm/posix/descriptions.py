@@ -8,6 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import stat
 from typing import TYPE_CHECKING, Final, Self
 
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["Description", "PipeEnd", "access_flags", "describe"]
 
 _MAX_OFFSET: Final = (1 << 63) - 1
+_DIRECTORY: Final = 2  # in WASI's `oflags`
 _PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
 _ACCESS_FLAGS: Final = tuple(map(frozenset[str], ((), ("read",), ("write",), ("read", "write"))))
 
@@ -142,7 +144,7 @@ class Description:
 
     def read_at(self, limit: int, offset: int) -> bytes:
         self._check_access(allowed=self.reads)
-        if not limit:  # the engine would fail with EINTR
+        if not limit:
             return b""
         with self._files.lock:
             return self._files.read(self._number, limit, _checked_offset(offset))
@@ -203,14 +205,21 @@ class Description:
     def stat_plain_entry(self, name: str) -> Stat | None:
         """Like `stat_entry`, for a regular file or a folder. Otherwise return None. Requires the lock."""
         if not isinstance(self._files, FileTree):
-            return self._files.stat_entry(self._number, name)
+            try:
+                found = self._files.stat_at(self._number, 0, name)
+            except FileError:
+                return None
+            return found if found.filetype in _PLAIN_TYPES else None
         return None if (node := self._plain_node(name)) is None else node.stat()
 
     def open_plain_entry(self, name: str, *, folder: bool) -> Description | None:
         """Open a folder or else a regular file for reading, or return None. Requires the lock."""
         files, number = self._files, None
         if not isinstance(files, FileTree):
-            number = files.open_to_read(self._number, 0, name, folder=folder)
+            with contextlib.suppress(FileError):
+                number = files.open(
+                    self._number, 0, name, _DIRECTORY if folder else 0, read=True, write=False
+                )
         elif (node := self._plain_node(name)) and node.is_folder == folder and node.mode & stat.S_IRUSR:
             number = files.open(self._number, 0, name, 0, read=True, write=False)
         if number is None:

@@ -162,10 +162,7 @@ class ProcessFiles(DescriptorTable):
                 self._prepare_creation(place)
             elif not exclusive:
                 check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
-            number, store = None, self.sandbox.store
-            if store is not None and store is files and oflags == DIRECTORY and read and not write:
-                number = store.open_to_read(directory, follow, inside, folder=True)
-            number = number or files.open(directory, follow, inside, oflags, read=read, write=write)
+            number = files.open(directory, follow, inside, oflags, read=read, write=write)
             new = describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute)
             try:
                 if oflags & CREATE and mode != _FILE_MODE:

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.snippet_request import FILES_VARIABLE
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
-from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
@@ -140,11 +139,11 @@ class Sandbox:
     @contextlib.contextmanager
     def charging_cpu(self) -> Iterator[None]:
         """Count what this thread does for a request of the host as the sandbox's CPU time."""
-        begun = FILE_THREADS.caller_cpu_ns()
+        begun = time.thread_time_ns()
         try:
             yield
         finally:
-            if (over := self.usage.charge_cpu(FILE_THREADS.caller_cpu_ns() - begun)) is not None:
+            if (over := self.usage.charge_cpu(time.thread_time_ns() - begun)) is not None:
                 self.launcher.end(self.root_fiber, over)
 
     def start_command(

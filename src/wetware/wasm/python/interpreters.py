@@ -55,9 +55,7 @@ class Interpreters:
     def __init__(self, engine: Engine, compiler: Compiler, replaced: Callable[[Runner], None]) -> None:
         def tools(*, command: bool) -> tuple[Compiler, ComponentLinkage]:
             other = engine.create_companion_engine(ImageMemories(), command=command)
-            return compiler.create_interpreter_compiler(other, background=command), ComponentLinkage(
-                other, engine
-            )
+            return compiler.create_interpreter_compiler(other, background=command), ComponentLinkage(other)
 
         self._checked = tools(command=False)
         self._unchecked = tools(command=True) if engine.command and compiler.cache is not None else None

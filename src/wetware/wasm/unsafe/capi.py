@@ -189,7 +189,6 @@ wasi_config_preopen_dir = _bind_releasing_gil(  # may block on an unresponsive m
 )
 
 # --- calls ---
-func_call_unchecked = _bind_releasing_gil("wasmtime_func_call_unchecked", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
 func_call_async = _bind_holding_gil(
     "wasmtime_func_call_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
@@ -362,7 +361,6 @@ MEMORY_REQUEST: Final = struct.Struct("<8xQ8xQQB")  # minimum, reservation, guar
 MEMORY_KIND_LINEAR: Final = 0
 PAYLOAD_OFFSET: Final = 8  # in values, externs, types and items, whose kind is the byte at 0
 VAL_SIZE: Final = 32
-RAW_VAL_SIZE: Final = 16
 EXTERN_SIZE: Final = 32
 INSTANCE_SIZE: Final = 16
 COMPONENT_FUNC_SIZE: Final = 32

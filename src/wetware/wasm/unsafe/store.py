@@ -32,7 +32,6 @@ __all__ = [
     "POLLED_STORES",
     "CoreCallback",
     "Failure",
-    "HelperFunction",
     "Instance",
     "LinkedModule",
     "Linker",
@@ -51,7 +50,6 @@ _KIND_BY_LETTER: Final = {"i": capi.KIND_I32, "l": capi.KIND_I64}
 _NO_MEMORY: Final = Region()
 _write_continuation: Final = native_writer(capi.CONTINUATION)
 _write_errno: Final = native_writer(struct.Struct("<B7xi"))
-_FAR_DEADLINE: Final = 1 << 62
 _CALLBACKS: Final[list[object]] = []
 
 
@@ -92,7 +90,6 @@ class Store:
         engine: The engine of the code that it runs.
         table_elements: The maximum size of each table. Memories are limited by their allocator.
         counts: The maximum numbers of instances, tables and memories; -1 for wasmtime's default.
-        preempted: Whether its calls yield at each epoch.
 
     Attributes:
         is_calling: Whether a call is in progress.
@@ -112,8 +109,6 @@ class Store:
         engine: NativeEngine,
         table_elements: int = -1,
         counts: tuple[int, int, int] = (-1, -1, -1),
-        *,
-        preempted: bool = True,
     ) -> None:
         self._engine: NativeEngine | None = engine  # keeps the allocators' callbacks alive
         block = Buffer(_BLOCK_BYTES)
@@ -130,10 +125,10 @@ class Store:
         # SAFETY: The engine is open, and the context is valid until `close`.
         self._handle = capi.store_new(engine.handle, 0, 0)
         self._context = context = capi.store_context(self._handle)
-        capi.context_set_epoch_deadline(context, 1 if preempted else _FAR_DEADLINE)
-        if preempted:  # or the engine would trap the guest at the deadline instead of ending its slice
-            capi.context_epoch_yield_and_update(context, 1)
-            capi.store_limiter(self._handle, -1, table_elements, *counts)
+        capi.context_set_epoch_deadline(context, 1)
+        # Without this, the engine would trap the guest at the deadline instead of ending its slice.
+        capi.context_epoch_yield_and_update(context, 1)
+        capi.store_limiter(self._handle, -1, table_elements, *counts)
 
     @property
     def context(self) -> int:
@@ -326,38 +321,6 @@ class Instance:
         # SAFETY: The export is a global, and `_VALUE` has room for a `wasmtime_val_t`.
         capi.global_get(store.context, extern + capi.PAYLOAD_OFFSET, store._scratch)
         return store._scratch_words()[1] & 0xFFFF_FFFF
-
-
-class HelperFunction:
-    """An export of one of the host's own modules, called on this thread's stack without a check of its type.
-
-    Args:
-        instance: An instance of a module that the host has written. Never pass a guest's instance.
-        name: The export's name. It returns one i32.
-        parameters: "i" for each i32 and "l" for each i64.
-    """
-
-    __slots__ = ("_buffer", "_count", "_layout", "_store")
-
-    def __init__(self, instance: Instance, name: bytes, parameters: str) -> None:
-        self._store, self._count = instance.store, len(parameters)
-        self._layout = struct.Struct("<" + "".join("I12x" if kind == "i" else "Q8x" for kind in parameters))
-        instance._require(name, capi.EXTERN_FUNC)
-        extern = self._store._block[_EXTERN : _EXTERN + capi.EXTERN_SIZE].tobytes()
-        self._buffer = Buffer(extern + bytes(capi.RAW_VAL_SIZE * max(1, self._count)))
-
-    def __call__(self, *arguments: int) -> int:
-        store, buffer = self._store, self._buffer
-        buffer.write(capi.EXTERN_SIZE, self._layout.pack(*arguments))
-        # SAFETY: The host wrote both the function and `parameters`, and the array also fits the result.
-        error = capi.func_call_unchecked(
-            *(store.context, buffer.address + capi.PAYLOAD_OFFSET, buffer.address + capi.EXTERN_SIZE),
-            *(max(1, self._count), store._address + _TRAP),
-        )
-        capi.raise_if_error(error)
-        if _TRAP_AND_ERROR.unpack_from(store._block, _TRAP)[0]:
-            raise InternalError(f"wasmtime: {store.finish()}")
-        return buffer.read_u32(capi.EXTERN_SIZE)
 
 
 class CoreCallback:

@@ -308,8 +308,6 @@ class Entries:
                 return TYPE_NAMES.get(kind, "unknown"), encoded.decode()
             files, number = self._descriptor.files, self._descriptor.number
             raw, complete = files.entries(number, self._cookie)
-            if not isinstance(files, FileTree):  # the pages into which the store has read it stay in use
-                self._memory.require(files, len(raw), "directory listings")
             if not self._memory.hold(self, len(raw)):
                 raise FileError(abi.ENOMEM)
             self._raw, self._complete, self._found = raw, complete, entries(raw)

@@ -290,7 +290,7 @@ def _metadata_hash_at_returning_u64s(
     caller: Caller, at: Descriptor, path_flags: int, path: str
 ) -> tuple[int, int]:
     try:
-        return _metadata_hash_value(caller, at.files.stat_for_identity(at.number, path_flags & 1, path))
+        return _metadata_hash_value(caller, at.files.stat_at(at.number, path_flags & 1, path))
     except FileError as error:
         # libc's `readdir` asks for each entry, and a failure would fail the whole listing. The entry may have
         # been removed since, or its name is not UTF-8. libc's `stat` asks only after it has found the file.
@@ -300,13 +300,11 @@ def _metadata_hash_at_returning_u64s(
 
 
 def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
-    return _metadata_hash_value(caller, descriptor.files.stat_for_identity(descriptor.number))
+    return _metadata_hash_value(caller, descriptor.files.stat(descriptor.number))
 
 
 def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return _metadata_hash_value(
-        caller, at.files.stat_for_identity(at.number, _lookup_flag_bits(path_flags), path)
-    )
+    return _metadata_hash_value(caller, at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
 
 
 def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
@@ -335,10 +333,7 @@ def _check_same_store(one: Descriptor, other: Descriptor) -> None:
 
 
 def _check_link_name(at: Descriptor, path: str) -> None:
-    """Raise `FileError` if the name of a new link ends with a slash, as Linux does.
-
-    Without this check, the engine would resolve the name.
-    """
+    """Raise `FileError` if the name of a new link ends with a slash, as Linux does."""
     if path.endswith("/"):
         at.files.stat_at(at.number, 0, path.rstrip("/"))
         raise FileError(abi.EEXIST)
