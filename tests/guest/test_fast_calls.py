@@ -7,7 +7,7 @@ import pytest
 from wetware import Dir
 from wetware.process.reasons import Exited, Trapped
 from wetware.wasm.component import fast_calls
-from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, text_of
+from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.component.fast_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
@@ -166,7 +166,6 @@ async def test_rewritten_component_traps_if_it_writes_more_bytes_than_the_stream
 def test_bytes_round_trip_through_ascii_text(content):
     text = text_of(content)
     assert text.isascii()
-    assert decoded_byte_count(text) == len(content)
     assert bytes_of(text) == content
 
 

@@ -10,7 +10,7 @@ from shared_files import sandbox_process
 from wetware import Dir, Node
 from wetware.wasm.files import host_files
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.posix.mounts import Mounts
+from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
 
 NAMES = [

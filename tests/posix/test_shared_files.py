@@ -9,12 +9,12 @@ import pytest
 from shared_files import FakeProcess, sandbox_process
 
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.posix.calls import descriptors, paths
 from wetware.wasm.posix.commands import search_path
 from wetware.wasm.posix.component_files import description_of, descriptor_of, share_files
 from wetware.wasm.posix.descriptions import Description
 from wetware.wasm.posix.file_requests import perform
-from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.process_files import CREATE
 from wetware.wasm.sandbox_access import FileRequest
 from wetware.wasm.streams.inputs import PipeInput
@@ -22,6 +22,7 @@ from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.traps import EndOfProcess
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.wasi2.descriptors import file_input_stream
 from wetware.wasm.wasi2.filesystem import FILESYSTEM_TYPES_FUNCTIONS, PREOPENS
 
 
@@ -173,7 +174,7 @@ def test_python_child_opens_an_inherited_pipe_until_it_closes_it(files):
     inherited = descriptor_of(child, files.get(reader), 63)
     files.close(reader)
     files.get(writer).write(None, b"x")
-    stream = (reopened := open_in_python(child, "dev/fd/63")).input_stream(0)
+    stream = file_input_stream(reopened := open_in_python(child, "dev/fd/63"), 0)
     assert stream.read(child, 9) == b"x"
     for each in (stream, reopened, inherited):
         each.drop()

@@ -82,7 +82,7 @@ def random_calls(store, seed, count):
         ("stat", lambda *given: describe(store.stat_at(*given)), lambda: (folder(), flag(), path())),
         ("read", store.read, lambda: (file(), 20, 0)),
         ("write", store.write, lambda: (file(), b"written", rng.randrange(9))),
-        ("append", lambda number: store.append(number, b"+", as_text=False), lambda: (file(),)),
+        ("append", store.append, lambda: (file(), b"+")),
         ("resize", store.set_size, lambda: (file(), rng.randrange(9))),
         ("list", listing, lambda: (file(),)),
         ("entry", store.create_or_remove, lambda: (rng.choice(changes), folder(), path())),

@@ -5,11 +5,12 @@ import struct
 import pytest
 
 from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
-from wetware.wasm.wasi2.descriptors import Descriptor, Entries
+from wetware.wasm.wasi2.descriptors import Entries
 
 
 def raw(count, first=1):
@@ -81,8 +82,8 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     found = Entries(Descriptor(files, files.roots[0], frozenset()), HostMemory())
     seen = set()
     while (entry := found.next()) is not None:
-        seen.add(entry[1])
+        seen.add(name := entry[1].decode())
         if window == listing.MAX_LISTING_BYTES:  # deleting entries while reading skips none
-            files.create_or_remove("path_unlink_file", files.roots[0], entry[1])
+            files.create_or_remove("path_unlink_file", files.roots[0], name)
     assert seen == names
     files.release()

@@ -105,6 +105,7 @@ class Caller(Waker, Protocol):
         keep: State that the program stores for this process, such as its router.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
+        over: The exit reason that ends the process after this slice, whatever else has happened in it.
         refused_memory: Whether a request for more memory was refused.
     """
 
@@ -145,6 +146,7 @@ class Caller(Waker, Protocol):
     for_host: bool
     memory_bytes: int
     max_memory: int
+    over: ExitReason | None
     refused_memory: bool
 
     @property

@@ -203,7 +203,7 @@ class Fiber(FiberStreams):
         self.stacks: StackUsage | None = None  # set by the engine's allocator if the stacks are large
         self.refused_memory = False
         self.for_host = False  # memory allocated now belongs to the host, and is not counted
-        self.over: Limit | None = None  # the node or subtree limit that growth would have exceeded
+        self.over: ExitReason | None = None  # usually the limit of a node or subtree that growth exceeded
         self.counted = 0
         self.committed = 0
         self.budgets: Budgets = ()

@@ -43,7 +43,7 @@ __all__ = [
 ]
 
 _MAX_OPEN_FILES: Final = 1100
-"""An upper bound on a process's open files (`wasm/wasi2/file_tree.py`)."""
+"""An upper bound on a process's open files (`wasm/files/file_tree.py`)."""
 _MAX_CHOSEN_NUMBER: Final = 1023
 _ANY_INODE: Final = -1
 

@@ -16,7 +16,6 @@ __all__ = [
     "ASCII_PREFIX",
     "HEX_PREFIX",
     "bytes_of",
-    "decoded_byte_count",
     "decoder_wat",
     "encoder_wat",
     "text_of",
@@ -37,11 +36,6 @@ def bytes_of(text: bytes) -> bytes:
         return a2b_hex(text[:-1]) if text.endswith(HEX_PREFIX) else text[:-1]
     except Error:
         raise trap("the program passed bytes in an unknown encoding") from None
-
-
-def decoded_byte_count(text: bytes) -> int:
-    """Return the number of bytes that are encoded in a string from `text_of`."""
-    return (len(text) - 1) // 2 if text.endswith(HEX_PREFIX) else len(text) - 1
 
 
 def encoder_wat(name: str, source: str, target: str) -> str:

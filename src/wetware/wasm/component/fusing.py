@@ -30,6 +30,7 @@ from wetware.wasm.component.index_spaces import (
     UnknownDefinitionError,
     section,
 )
+from wetware.wasm.component.libc_calls import add_libc_calls_module
 from wetware.wasm.component.pthreads import GilLayout, add_pthreads_module
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes
@@ -103,8 +104,8 @@ def merge_core_modules(
     """Merge a component's linked core modules into one module.
 
     The component is returned unchanged if merging is not possible. The addresses that are needed to link
-    further modules later are stored in `shared`. If `gil` is given, threads and `dup` are added to the Python
-    interpreter.
+    further modules later are stored in `shared`. If `gil` is given, threads, `dup` and faster host calls are
+    added to the Python interpreter.
     """
     try:
         return _ComponentMerger(byte_view(source), shared, gil).run()
@@ -228,6 +229,7 @@ class _ComponentMerger:
             if found is not None and not isinstance(found, LoweredFunction) and found.instance in self.merged:
                 self.exports[f"{sort}:{index}"] = ExportReference(self.merged[found.instance], found.name)
         if self.gil is not None:
+            add_libc_calls_module(parts, corrections=len(linked))
             add_dup_support_module(parts)
             add_pthreads_module(parts, self.exports, self.gil)
         return merge(parts, self.exports, self.shared)

@@ -13,7 +13,6 @@ Invariants:
 
 from __future__ import annotations
 
-import contextlib
 import threading
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -27,10 +26,10 @@ if TYPE_CHECKING:
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.files.file_types import Stat
+    from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.memory.host_memory import HostMemory
     from wetware.wasm.streams.inputs import BytesInput
     from wetware.wasm.wasi.setup import OpenDirectory
-    from wetware.wasm.wasi2.descriptors import Descriptor
     from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
 
 __all__ = ["MAX_HANDLES", "Handles"]
@@ -144,6 +143,11 @@ class Handles:
             raise trap("the program closed a handle that is unknown or already closed")
         self._dropped.append(number)
 
+    def close_now(self, number: int) -> None:
+        """Like `drop`, in a host call. Otherwise a closed file would keep its locks until the next one."""
+        self.drop(number)
+        self.close_dropped_resources()
+
     @property
     def umask(self) -> int:
         return self.user.umask
@@ -206,5 +210,7 @@ class Handles:
 def _close_resource(resource: Any) -> None:
     closing = getattr(resource, "drop", None)
     if closing is not None:
-        with contextlib.suppress(OSError):
+        try:  # noqa: SIM105 - `suppress` would double the time
             closing()
+        except OSError:
+            pass

@@ -9,6 +9,8 @@ Invariants:
 4. A `NoArgumentFunction` runs entirely inside the callback. It must only read a number and have no side
    effects, because a process that has been asked to end can still call it.
 5. The host and wasmtime keep copies of the arguments while a call is blocked. Large ones are charged.
+6. A `MemoryFunction` also runs entirely inside the callback, after the checks of every other call. It cannot
+   wait, so its handler declines such a call, and the guest then makes an ordinary one.
 """
 
 from __future__ import annotations
@@ -18,15 +20,27 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.hostcall import CURRENT_FIBERS, raise_off_the_stack
-from wetware.wasm.unsafe.component import ComponentCallback, InstantCallback
+from wetware.wasm.traps import EndOfProcess, trap
+from wetware.wasm.unsafe.component import AddressCallback, ComponentCallback, InstantCallback
+from wetware.wasm.unsafe.memory import MemoryFaultError
 from wetware.wasm.unsafe.values import TooLongError
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
     from wetware.wasm.value_types import Signature
 
-__all__ = ["BLOCKED", "IMPORT_RESULT", "Blocked", "ComponentFunction", "NoArgumentFunction"]
+__all__ = [
+    "BLOCKED",
+    "IMPORT_RESULT",
+    "Blocked",
+    "ComponentFunction",
+    "HostFunction",
+    "MemoryFunction",
+    "NoArgumentFunction",
+    "guest_memory",
+]
 
 
 class Blocked:
@@ -174,3 +188,55 @@ class NoArgumentFunction:
             number, current, ident = self._number, CURRENT_FIBERS, get_ident
             self._callback = InstantCallback(signature.result, lambda: number(current[ident()]))
         return self._callback
+
+
+class MemoryFunction:
+    """A faster kind of host function for interpreters, whose request and result are in the guest's memory.
+
+    Args:
+        perform: Receives the fiber, its memory and the request's address. Returns False to decline the call,
+            which then must have had no effect. The request's first word becomes `DECLINED`.
+    """
+
+    DECLINED: Final = 0xFFFF_FFFF
+    __slots__ = ("_callback", "_perform")
+
+    def __init__(self, perform: Callable[[Caller, Region, int], bool]) -> None:
+        self._perform = perform
+        self._callback: AddressCallback | None = None
+
+    def callback(self, _signature: Signature, *, numbered: bool) -> AddressCallback:
+        """Return the native function."""
+        assert numbered
+        if self._callback is None:
+            self._callback = AddressCallback(self._on_call)
+        return self._callback
+
+    def _on_call(self, address: int) -> None:
+        caller = CURRENT_FIBERS[get_ident()]
+        if caller.gathered is not None:
+            caller.gathered.stop()
+        caller.has_own_data = True
+        try:
+            memory = guest_memory(caller)
+            if caller.refused_memory:
+                caller.end_if_memory_is_corrupt()
+            # Without the first condition, a call could take effect after a kill.
+            if caller.ending is not None or not self._perform(caller, memory, address):
+                memory.write_u32(address, self.DECLINED)
+        except MemoryFaultError:
+            caller.over = trap("the program passed an address outside its memory").reason
+            raise
+        except EndOfProcess as end:
+            caller.over = end.reason  # it takes the place of the trap with which the call fails
+            raise
+
+
+HostFunction = ComponentFunction | NoArgumentFunction | MemoryFunction
+
+
+def guest_memory(caller: Caller) -> Region:
+    """Return an interpreter's memory. Raises `EndOfProcess` for any other program."""
+    if caller.image_memory is None:
+        raise trap("only an interpreter can pass addresses to its host")
+    return caller.image_memory.mapping.loan

@@ -6,11 +6,11 @@ compiled for one thread, and keep them in memory.
 
 Invariants:
 
-1. Threads switch only inside a host call. Every host call goes through a wrapper that restores the two
+1. Threads switch only inside a host call. Each that can wait goes through a wrapper that restores the two
    thread-local variables that matter: CPython's current thread state, and `errno`.
 2. Each instance has its own view of the memory's size. A wrapper publishes that size before the call, and
    catches up after it. So does the allocator that the engine calls before a host call returns.
-3. Until the first thread is created, the wrappers only forward.
+3. Until the first thread is created, the wrappers only settle `libc_calls.py`, and forward.
 4. A thread that computes switches only where it has just released the GIL, and so is not inside `malloc` or
    other code that is not thread-safe.
 5. The main thread holds the GIL between two calls of an export.
@@ -24,6 +24,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.component import contexts, deferred_close
+from wetware.wasm.component.libc_calls import MEMORY_CALL_IMPORT, SETTLE_EXPORT
 from wetware.wasm.component.libc_corrections import INSTANCE_NETWORK_HANDLE_GLOBAL, LIBC_MODULE_NAMES
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Cursor
@@ -121,6 +122,7 @@ def _imports_wat() -> str:
     (import "env" "__stack_pointer" (global $stack (mut i32)))
     (import "env" "__memory_base" (global $python_base i32))
     (import "corrections" "{INSTANCE_NETWORK_HANDLE_GLOBAL}" (global $network (mut i32)))
+    (import "calls" "{SETTLE_EXPORT}" (func $settle))
     (import "python" "PyEval_SaveThread" (func $release_gil (result i32)))
     (import "python" "PyEval_RestoreThread" (func $acquire_gil (param i32)))
     (import "python" "PyGILState_Ensure" (func $ensure_gil (result i32)))
@@ -358,6 +360,7 @@ def _host_wrapper(number: int, function: _HostImport) -> str:
         acquire = "(if (local.get $released) (then (call $acquire_gil (local.get $released))))"
     return f"""(func {label} (export "{_wrapper_name(number)}") {function.signature}
       (local $state i32) (local $errno i32) (local $released i32)
+      (call $settle)
       (if (i32.eqz (global.get $shared)) (then {call} (return)))
       {release}
       (local.set $state (i32.load (call $state_address)))
@@ -427,6 +430,7 @@ def add_pthreads_module(
         "libc": providers["pthread_attr_setstack"],
         "python": providers[_THREAD_STATE_GETTER],
         "runtime": providers[_EXPORT_START_FUNCTION_NAME],
+        "calls": providers[SETTLE_EXPORT],
         "corrections": providers[INSTANCE_NETWORK_HANDLE_GLOBAL],
     }
     allocators = sorted({item for item in exports.values() if str(item.name).endswith("realloc")})
@@ -459,7 +463,9 @@ def add_pthreads_module(
         if module == THREADS_INTERFACE and name in contexts.LINKED_FUNCTIONS:
             return ExportReference(own, name)
         found = given(module, name)
-        return ExportReference(own, _wrapper_name(int(found.name))) if found.part < 0 else found
+        if found.part >= 0 or (module, name) == MEMORY_CALL_IMPORT:  # that call never switches threads
+            return found
+        return ExportReference(own, _wrapper_name(int(found.name)))
 
     for index, part in enumerate(parts):
         part.given = partial(redirect, part.given, index)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.wasm.buffers import CHUNK_BYTES, Chunks, copy_range
-from wetware.wasm.files.file_types import FILETYPE_FIFO, UNLOCKED, FileUser, Stat
+from wetware.wasm.files.file_types import FILETYPE_FIFO, IN_MEMORY_DEVICE, UNLOCKED, FileUser, Stat
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
@@ -35,8 +35,6 @@ __all__ = [
     "time_zones",
 ]
 
-_DEVICE_NUMBER_OF_IN_MEMORY_FILES: Final = 1 << 40
-"""The device number of all in-memory files. No real disk has this number."""
 PROGRAM_MTIME_NS: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
 _STANDARD_NAMES: Final = ("stdin", "stdout", "stderr")
@@ -142,7 +140,7 @@ class Node:
         times = self.accessed, self.modified, self.changed
         return Stat(
             (
-                _DEVICE_NUMBER_OF_IN_MEMORY_FILES,
+                IN_MEMORY_DEVICE,
                 self.inode,
                 self.kind,
                 self.names,
@@ -247,7 +245,7 @@ def _build_dev_folder() -> Node:
     devices = {
         name: Node(
             SYSTEM_FILES_SPACE,
-            _DEVICE_NUMBER_OF_IN_MEMORY_FILES + number,
+            IN_MEMORY_DEVICE + number,
             abi.FILETYPE_CHARACTER_DEVICE,
             content,
             PROGRAM_MTIME_NS,
@@ -255,11 +253,11 @@ def _build_dev_folder() -> Node:
         for number, (name, content) in enumerate(read.items(), 1)
     }
     numbered = {str(number): devices[name] for number, name in enumerate(_STANDARD_NAMES)}
-    inode = _DEVICE_NUMBER_OF_IN_MEMORY_FILES + len(devices) + 1
+    inode = IN_MEMORY_DEVICE + len(devices) + 1
     devices["fd"] = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, numbered, PROGRAM_MTIME_NS)
     return Node(
         SYSTEM_FILES_SPACE,
-        _DEVICE_NUMBER_OF_IN_MEMORY_FILES,
+        IN_MEMORY_DEVICE,
         abi.FILETYPE_DIRECTORY,
         devices,
         PROGRAM_MTIME_NS,

@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.linux import append_to_file
 from wetware.errors import InternalError, LocalError
-from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.files.confined_paths import encode_path, open_beneath, split_entry
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.files.file_types import (
     DEFAULT_UMASK,
     EILSEQ,
+    GRANTED_DEVICE,
     MAX_TRANSFER_BYTES,
     FileError,
     FileUser,
@@ -70,6 +70,7 @@ class FileStore:
         directories: The granted directories. Raises `LocalError` if one cannot be opened.
 
     Attributes:
+        device: The `Stat.device` of its files.
         roots: The descriptors of the granted directories, in order.
         folders: The other descriptors that are directories.
         user: The process for which files are opened and created. The node's own umask also applies.
@@ -79,6 +80,7 @@ class FileStore:
         *("_files", "_host", "_lock_directories", "_locks", "_modes", "_nested", "_next", "_paths"),
         *("folders", "lock", "roots", "user"),
     )
+    device = GRANTED_DEVICE
 
     def __init__(self, limit: int, directories: Sequence[OpenDirectory]) -> None:
         DELAYED_CLOSES.close_unlocked()
@@ -251,17 +253,9 @@ class FileStore:
         except (OSError, OverflowError) as error:
             raise file_error(error) from None
 
-    def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
-        """Like `read`, but return the bytes encoded as text."""
-        return text_of(self.read(descriptor, length, offset))
-
-    def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Like `write`, for bytes encoded as text."""
-        return self.write(descriptor, bytes_of(text), offset)
-
-    def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
-        """Like `write` or `write_text`, but at the file's end, even with concurrent writers."""
-        part = (bytes_of(content) if as_text else content)[:MAX_TRANSFER_BYTES]
+    def append(self, descriptor: int, content: bytes) -> int:
+        """Like `write`, but at the file's end, even with concurrent writers."""
+        part = content[:MAX_TRANSFER_BYTES]
         try:
             return append_to_file(self._file_to_change(descriptor).descriptor, part)
         except OSError as error:

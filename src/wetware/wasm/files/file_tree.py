@@ -22,10 +22,10 @@ import threading
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
-from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.files.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.files.file_types import (
     FILETYPE_FIFO,
+    IN_MEMORY_DEVICE,
     MAX_TRANSFER_BYTES,
     FileError,
     FileUser,
@@ -72,6 +72,7 @@ class FileTree(TreeLocks):
             refused.
 
     Attributes:
+        device: The `Stat.device` of its files.
         roots: The preopened descriptors.
         places: The path of each root, and whether it is writable.
         user: The process for which files are opened and created.
@@ -83,6 +84,7 @@ class FileTree(TreeLocks):
         *("_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
         *("_saved", "_standard", "roots", "user"),
     )
+    device = IN_MEMORY_DEVICE
 
     def __init__(self, space: StorageSpace, reserve: Callable[[int], bool]) -> None:
         super().__init__(reserve)
@@ -430,19 +432,9 @@ class FileTree(TreeLocks):
         node.write(offset, content)
         return len(content)
 
-    def read_text(self, descriptor: int, length: int, offset: int) -> bytes:
-        """Like `read`, but return the bytes encoded as text."""
-        return text_of(self.read(descriptor, length, offset))
-
-    def write_text(self, descriptor: int, text: bytes, offset: int) -> int:
-        """Like `write`, for bytes encoded as text."""
-        return self.write(descriptor, bytes_of(text), offset)
-
-    def append(self, descriptor: int, content: bytes, *, as_text: bool) -> int:
-        """Like `write` or `write_text`, but at the file's end."""
-        return (self.write_text if as_text else self.write)(
-            descriptor, content, self._open[descriptor].node.size
-        )
+    def append(self, descriptor: int, content: bytes) -> int:
+        """Like `write`, but at the file's end."""
+        return self.write(descriptor, content, self._open[descriptor].node.size)
 
     def set_size(self, descriptor: int, size: int) -> None:
         node = self._accessible_file_node(descriptor, writes=True)

@@ -18,6 +18,8 @@ __all__ = [
     "ENOLCK",
     "ENXIO",
     "FILETYPE_FIFO",
+    "GRANTED_DEVICE",
+    "IN_MEMORY_DEVICE",
     "MAX_PATH_BYTES",
     "MAX_TRANSFER_BYTES",
     "READ_LOCK",
@@ -34,6 +36,10 @@ MAX_TRANSFER_BYTES: Final = 256 * 1024
 """The maximum number of bytes that one call reads or writes."""
 MAX_PATH_BYTES: Final = 4096
 DEFAULT_UMASK: Final = 0o022
+IN_MEMORY_DEVICE: Final = 1 << 40
+"""The device number of all in-memory files. No real disk has this number."""
+GRANTED_DEVICE: Final = 1
+"""The device number of all files in granted directories."""
 FILETYPE_FIFO: Final = 8
 """The file type of pipes. WASI preview 1 has none, so this continues its numbers."""
 EILSEQ, EINTR, ENOLCK, ENXIO = 25, 27, 46, 60
@@ -155,5 +161,14 @@ class Stat:
     __slots__ = ("accessed", "changed", "device", "filetype", "links", "mode", "modified", "number", "size")
 
     def __init__(self, fields: tuple[Any, ...]) -> None:
-        self.device, self.number, self.filetype, self.links = fields[:4]
-        self.size, self.accessed, self.modified, self.changed, self.mode = fields[4:]
+        (
+            self.device,
+            self.number,
+            self.filetype,
+            self.links,
+            self.size,
+            self.accessed,
+            self.modified,
+            self.changed,
+            self.mode,
+        ) = fields

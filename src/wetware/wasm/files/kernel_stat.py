@@ -13,7 +13,7 @@ import stat
 import struct
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.wasm.files.file_types import FileError, Stat
+from wetware.wasm.files.file_types import GRANTED_DEVICE, FileError, Stat
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER
 
@@ -58,7 +58,15 @@ def guest_stat(found: os.stat_result) -> Stat:
     kind = _FILETYPE_BY_MODE.get(mode & _TYPE_BITS, abi.FILETYPE_UNKNOWN)
     times = found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns
     return Stat(
-        (1, file_number(found), kind, found.st_nlink, found.st_size, *times, mode & VISIBLE_MODE_BITS)
+        (
+            GRANTED_DEVICE,
+            file_number(found),
+            kind,
+            found.st_nlink,
+            found.st_size,
+            *times,
+            mode & VISIBLE_MODE_BITS,
+        )
     )
 
 

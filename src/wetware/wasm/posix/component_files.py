@@ -10,12 +10,13 @@ import errno
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.files.file_types import EINTR, FileError
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import describe
 from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.descriptors import Descriptor
+from wetware.wasm.wasi2.descriptors import ForeignDescriptor, file_input_stream, file_output_stream
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
@@ -88,7 +89,7 @@ def descriptor_of(caller: Caller, description: Description, number: int | None =
         return descriptor
 
 
-class _InheritedDescriptor(Descriptor):
+class _InheritedDescriptor(ForeignDescriptor):
     __slots__ = ("_caller", "_name", "_view", "description")
 
     def __init__(self, description: Description, caller: Caller, name: int | None) -> None:
@@ -101,12 +102,12 @@ class _InheritedDescriptor(Descriptor):
     def input_stream(self, offset: int) -> InputStream:
         if isinstance(self.description, HostStream):
             return _HostInput(self)
-        return super().input_stream(offset)
+        return file_input_stream(self, offset)
 
     def output_stream(self, offset: int | None) -> OutputStream:
         if isinstance(self.description, HostStream):
             return _HostOutput(self)
-        return super().output_stream(None if self.description.append else offset)
+        return file_output_stream(self, None if self.description.append else offset)
 
     def _close(self) -> None:
         if self._name is not None and self._view.inherited.get(self._name) is self:

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.wasm.posix.mounts import Mounts
-from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories
+from wetware.wasm.files.mounts import Mounts
+from wetware.wasm.files.open_files import Descriptor
+from wetware.wasm.wasi2.descriptors import granted_directories
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX
 from wetware.wasm.wasi2.filesystem import PATH_OF_OPEN_FILE
 

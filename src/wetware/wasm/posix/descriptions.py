@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Final, Self
 
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, WRITE_LOCK, FileError
+from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.pipes import CAPACITY_BYTES
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER, entries
-from wetware.wasm.wasi2.descriptors import Cursor, Descriptor
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_nodes import Node
@@ -156,7 +156,7 @@ class Description:
             return 0
         with self._files.lock:
             if self.append:
-                return self._files.append(self._number, content, as_text=False)
+                return self._files.append(self._number, content)
             return self._files.write(self._number, content, _checked_offset(offset))
 
     def seek(self, offset: int, whence: int) -> int:

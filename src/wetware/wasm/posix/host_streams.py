@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.descriptors import Descriptor
 
 __all__ = ["HostStream", "Waiters", "is_keyboard"]
 

@@ -13,14 +13,14 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
 from wetware.wasm.files.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
+from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
-from wetware.wasm.posix.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.posix.tool_settings import normalized
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
-from wetware.wasm.wasi2.descriptors import Descriptor
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,13 +9,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
+from wetware.wasm.files.mounts import Mounts
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import access_flags
 from wetware.wasm.posix.host_streams import HostStream, Waiters
-from wetware.wasm.posix.mounts import Mounts
 from wetware.wasm.posix.paged_listings import PagedListings
-from wetware.wasm.wasi2.descriptors import Descriptor, granted_directories, tree_of
+from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller

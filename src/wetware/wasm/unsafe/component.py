@@ -11,12 +11,13 @@ The invariants of `store.py` apply. In addition:
 from __future__ import annotations
 
 import contextlib
+import struct
 from threading import get_ident
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self
 
 from wetware.wasm.traps import trap
 from wetware.wasm.unsafe import capi
-from wetware.wasm.unsafe.memory import Buffer, read_native, write_native
+from wetware.wasm.unsafe.memory import Buffer, native_reader, read_native, write_native
 from wetware.wasm.unsafe.store import POLLED_STORES, Store
 from wetware.wasm.unsafe.values import (
     TooLongError,
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from wetware.wasm.value_types import Signature, ValueType
 
 __all__ = [
+    "AddressCallback",
     "ComponentCallback",
     "ComponentImports",
     "ComponentLinker",
@@ -44,6 +46,7 @@ __all__ = [
 ]
 
 _SIZE: Final = capi.COMPONENT_VAL_SIZE
+_U32_VALUE: Final = struct.Struct(f"<{capi.PAYLOAD_OFFSET}xI")
 _CALLBACKS: Final[list[object]] = []
 """Permanent callbacks. wasmtime has only their addresses, and ctypes frees one that nothing refers to."""
 
@@ -301,6 +304,31 @@ class InstantCallback:
             try:
                 if m:
                     write_native(results, encode(number(), stores[get_ident()]))  # SAFETY: invariant 2
+            except BaseException as error:  # noqa: BLE001 - no exception may unwind through the engine
+                return capi.new_error(f"internal error: {error!r}")
+            return 0
+
+        self.address = _keep_forever(capi.COMPONENT_SYNC_CALLBACK(callback))
+
+
+class AddressCallback:
+    """A faster kind of host function, which takes one `u32`, returns nothing and never suspends.
+
+    If `on_call` raises an exception, the call fails.
+    """
+
+    add: Callable[..., int] = capi.component_linker_instance_add_func
+    __slots__ = ("address",)
+
+    def __init__(self, on_call: Callable[[int], None]) -> None:
+        read = native_reader(_U32_VALUE)
+
+        def callback(_env: int, _store: int, _type: int, given: int, n: int, _results: int, m: int) -> int:
+            try:
+                if n != 1 or m:
+                    raise wrong_type()
+                # SAFETY: wasmtime passes `n` values. The number is only an offset, whatever its kind.
+                on_call(read(given)[0])
             except BaseException as error:  # noqa: BLE001 - no exception may unwind through the engine
                 return capi.new_error(f"internal error: {error!r}")
             return 0

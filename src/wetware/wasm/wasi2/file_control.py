@@ -25,10 +25,10 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 from wetware.base.process_calls import is_shared_offset
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.descriptors import Descriptor
 from wetware.wasm.wasi2.local_time import local_time
 
 if TYPE_CHECKING:

@@ -16,27 +16,31 @@ from __future__ import annotations
 import contextlib
 import functools
 import stat
+import struct
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from blake3 import blake3
 
+from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError, Stat
+from wetware.wasm.files.open_files import Cursor, Descriptor
+from wetware.wasm.files.tree_permissions import check_entry, check_open
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
 from wetware.wasm.wasi2.descriptors import (
     TYPE_NAMES,
-    Cursor,
-    Descriptor,
     Entries,
+    ForeignDescriptor,
+    file_input_stream,
+    file_output_stream,
     granted_directories,
     tree_of,
 )
 from wetware.wasm.wasi2.io import OutputStream
 from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
-from wetware.wasm.wasi2.tree_permissions import check_entry, check_open
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -47,22 +51,32 @@ __all__ = [
     "FILESYSTEM_TYPES_FUNCTIONS",
     "PATH_OF_OPEN_FILE",
     "PREOPENS",
+    "TYPE_NUMBERS",
     "Descriptor",
     "file_identity_hash",
+    "hash_inode",
+    "metadata_hash_value",
+    "open_at",
+    "read_link_at",
+    "retry_in_memory_tree",
+    "stat_as_u64_values",
+    "sync",
     "tree_of",
+    "unlink_file_at",
 ]
 
-_TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
+TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
 PATH_OF_OPEN_FILE: Final = "./."
 """The special path, relative to an open file, that reopens it: for `/dev/fd`, and older sessions' `dup`."""
 _NANOSECONDS_PER_SECOND: Final = 1_000_000_000
+_HASH_HALVES: Final = struct.Struct("<QQ")
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 
 # --- the functions; each returns a result with the error code of a failed file store call ---
-def _retry_in_memory_tree(
+def retry_in_memory_tree(
     attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
 ) -> Any:
     """Retry a call in the in-memory file tree, after the call found no such file in a granted directory.
@@ -87,7 +101,7 @@ def _function_with_error_code(attempt: Callable[..., Any]) -> ComponentFunction:
                 try:
                     return True, attempt(caller, *arguments)
                 except FileError as error:
-                    return True, _retry_in_memory_tree(attempt, caller, arguments, error)
+                    return True, retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return False, error.code
 
@@ -105,7 +119,7 @@ def _function_returning_u64s(attempt: Callable[..., tuple[int, ...]], count: int
                 try:
                     return 0, *attempt(caller, *arguments)
                 except FileError as error:
-                    return 0, *_retry_in_memory_tree(attempt, caller, arguments, error)
+                    return 0, *retry_in_memory_tree(attempt, caller, arguments, error)
         except FileError as error:
             return 1, FILE_ERROR.names.index(error.code), *rest
 
@@ -119,21 +133,42 @@ def _lookup_flag_bits(path_flags: Any) -> int:
 def _open_at(
     caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
 ) -> Descriptor:
-    at.files.user = caller.handles.user
+    oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
+    return open_at(caller, at, _lookup_flag_bits(path_flags), path, oflags, frozenset(wanted or ()))
+
+
+def open_at(
+    caller: Caller, at: Descriptor, lookup: int, path: str, oflags: int, wanted: frozenset[str]
+) -> Descriptor:
+    """Perform `open-at`, given its first two sets of flags as bits. Raises `FileError`."""
+    handles = caller.handles
+    files = at.files
+    files.user = handles.user
     if path == PATH_OF_OPEN_FILE and _get_type(caller, at) != "directory":
         return at.duplicate()
     if file_control.is_command(caller, path):
         return file_control.open_descriptor_by_command(caller, at, path)
-    oflags = sum(_OPEN_FLAGS[name] for name in open_flags) if open_flags else 0
-    wanted = frozenset(wanted or ())
-    check_open(caller, at, path, wanted.union(open_flags or (), path_flags or ()))
-    number = at.files.open(
-        at.number, _lookup_flag_bits(path_flags), path, oflags, read="read" in wanted, write="write" in wanted
+    read = "read" in wanted
+    write = "write" in wanted
+    if _has_permissions(caller):
+        check_open(at, lookup, path, oflags, read=read, write=write)
+    descriptor = Descriptor(
+        files, files.open(at.number, lookup, path, oflags, read=read, write=write), wanted
     )
-    descriptor = Descriptor(at.files, number, wanted)
-    if caller.handles.tree is not None:  # a Python program
+    if handles.tree is not None:  # a Python program
         descriptor.cursor = Cursor()
     return descriptor
+
+
+def _has_permissions(caller: Caller) -> bool:
+    """Return whether the modes of in-memory files apply to a process (`files/tree_permissions.py`)."""
+    view = caller.handles.shared
+    return view is not None and not view.is_root
+
+
+def _check_entry(caller: Caller, at: Descriptor, path: str, *, exists: bool | None) -> None:
+    if _has_permissions(caller):
+        check_entry(at, path, exists=exists)
 
 
 def _read(_caller: Caller, descriptor: Descriptor, length: int, offset: int) -> tuple[bytes, bool]:
@@ -145,23 +180,29 @@ def _write(_caller: Caller, descriptor: Descriptor, content: bytes, offset: int)
     return descriptor.files.write(descriptor.number, content, offset)
 
 
-def _read_text(_caller: Caller, descriptor: Descriptor, length: int, offset: int) -> tuple[bytes, bool]:
-    text = descriptor.files.read_text(descriptor.number, length, offset)
-    return text, bool(length) and len(text) == 1
+def _read_text(caller: Caller, descriptor: Descriptor, length: int, offset: int) -> tuple[bytes, bool]:
+    content, is_at_end = _read(caller, descriptor, length, offset)
+    return text_of(content), is_at_end
 
 
 def _write_text(_caller: Caller, descriptor: Descriptor, text: bytes, offset: int) -> int:
-    return descriptor.files.write_text(descriptor.number, text, offset)
+    return descriptor.files.write(descriptor.number, bytes_of(text), offset)
 
 
 def _read_via_stream(caller: Caller, descriptor: Descriptor, offset: int) -> InputStream:
-    return standard_input(caller) if descriptor.standard_number == 0 else descriptor.input_stream(offset)
+    if descriptor.standard_number == 0:
+        return standard_input(caller)
+    if isinstance(descriptor, ForeignDescriptor):
+        return descriptor.input_stream(offset)
+    return file_input_stream(descriptor, offset)
 
 
 def _write_via_stream(caller: Caller, descriptor: Descriptor, offset: int | None = None) -> OutputStream:
     if number := descriptor.standard_number:
         return OutputStream(caller.outputs.get(number))
-    return descriptor.output_stream(offset)
+    if isinstance(descriptor, ForeignDescriptor):
+        return descriptor.output_stream(offset)
+    return file_output_stream(descriptor, offset)
 
 
 def _advise(_caller: Caller, *_arguments: Any) -> None:
@@ -172,7 +213,8 @@ def _sync_data(_caller: Caller, descriptor: Descriptor) -> None:
     descriptor.files.sync(descriptor.number, data_only=True)
 
 
-def _sync(_caller: Caller, descriptor: Descriptor) -> None:
+def sync(_caller: Caller, descriptor: Descriptor) -> None:
+    """Perform `sync`, which first reports the error of a failed stream. Raises `FileError`."""
     if descriptor.failed is not None:
         error, descriptor.failed = descriptor.failed, None
         raise error.copy()
@@ -218,7 +260,9 @@ def _read_directory(caller: Caller, descriptor: Descriptor) -> Entries:
 
 
 def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:
-    return entries.next()
+    if (entry := entries.next()) is None:
+        return None
+    return TYPE_NAMES.get(entry[0], "unknown"), entry[1].decode(errors="replace")
 
 
 def _stat(_caller: Caller, descriptor: Descriptor) -> tuple[Any, ...]:
@@ -229,14 +273,14 @@ def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tup
     return _stat_fields(at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
 
 
-def _times_of(found: Stat) -> list[tuple[int, int]]:
-    """Return a file's times in seconds and nanoseconds. WASI cannot express a time before 1970."""
-    times = found.accessed, found.modified, found.changed
-    return [divmod(time, _NANOSECONDS_PER_SECOND) if time > 0 else (0, 0) for time in times]
+def _time_of(time: int) -> tuple[int, int]:
+    """Return a time in seconds and nanoseconds. WASI cannot express one before 1970."""
+    return divmod(time, _NANOSECONDS_PER_SECOND) if time > 0 else (0, 0)
 
 
 def _stat_fields(found: Stat) -> tuple[Any, ...]:
-    return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *_times_of(found)
+    times = map(_time_of, (found.accessed, found.modified, found.changed))
+    return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
 
 
 def file_identity_hash(found: Stat) -> tuple[int, int]:
@@ -244,34 +288,36 @@ def file_identity_hash(found: Stat) -> tuple[int, int]:
 
     All hard links to a file have the same hash, and different files have different hashes.
     """
-    return _hash_inode(found.device, found.number)
+    return hash_inode(found.device, found.number)
 
 
 @functools.lru_cache(maxsize=1024)  # libc requests the hash when it lists, examines and opens a file
-def _hash_inode(device: int, number: int) -> tuple[int, int]:
-    digest = blake3(f"{device} {number}".encode()).digest(length=16)
-    return int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little")
+def hash_inode(device: int, number: int) -> tuple[int, int]:
+    """Return the `file_identity_hash` of a device and an inode."""
+    return _HASH_HALVES.unpack_from(blake3(b"%d %d" % (device, number)).digest())
 
 
-def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
+def stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     """Return a `descriptor-stat` record as 64-bit words.
 
     Each optional timestamp is preceded by a 1, which means that the timestamp is present.
     """
-    kind = _TYPE_NUMBERS.get(found.filetype, 0)
-    accessed, modified, changed = _times_of(found)
+    kind = TYPE_NUMBERS.get(found.filetype, 0)
+    accessed = _time_of(found.accessed)
+    modified = _time_of(found.modified)
+    changed = _time_of(found.changed)
     return kind, found.links, found.size, 1, *accessed, 1, *modified, 1, *changed
 
 
 def _stat_returning_u64s(_caller: Caller, descriptor: Descriptor) -> tuple[int, ...]:
-    return _stat_as_u64_values(descriptor.files.stat(descriptor.number))
+    return stat_as_u64_values(descriptor.files.stat(descriptor.number))
 
 
 def _stat_at_returning_u64s(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
-    return _stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
+    return stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
 
 
-def _metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
+def metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
     """Return the two halves of the WASI record `metadata-hash-value`, which identifies a file.
 
     For Python guests, the upper half contains the file's permission bits, because libc ignores that half.
@@ -290,21 +336,21 @@ def _metadata_hash_at_returning_u64s(
     caller: Caller, at: Descriptor, path_flags: int, path: str
 ) -> tuple[int, int]:
     try:
-        return _metadata_hash_value(caller, at.files.stat_at(at.number, path_flags & 1, path))
+        return metadata_hash_value(caller, at.files.stat_at(at.number, path_flags & 1, path))
     except FileError as error:
         # libc's `readdir` asks for each entry, and a failure would fail the whole listing. The entry may have
-        # been removed since, or its name is not UTF-8. libc's `stat` asks only after it has found the file.
+        # been removed since, or its name is not UTF-8. libc's `lstat` also asks for the status, which fails.
         if error.number != abi.ENOENT or path_flags & 1:
             raise
         return int.from_bytes(blake3(path.encode()).digest(length=8), "little"), 0
 
 
 def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
-    return _metadata_hash_value(caller, descriptor.files.stat(descriptor.number))
+    return metadata_hash_value(caller, descriptor.files.stat(descriptor.number))
 
 
 def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return _metadata_hash_value(caller, at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
+    return metadata_hash_value(caller, at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
 
 
 def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
@@ -320,7 +366,7 @@ def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) ->
 def _path_operation_handler(name: str) -> Callable[..., None]:
     def attempt(caller: Caller, at: Descriptor, path: str) -> None:
         at.files.user = caller.handles.user
-        check_entry(caller, at, path, exists=name != "path_create_directory")
+        _check_entry(caller, at, path, exists=name != "path_create_directory")
         at.files.create_or_remove(name, at.number, path)
 
     return attempt
@@ -339,11 +385,12 @@ def _check_link_name(at: Descriptor, path: str) -> None:
         raise FileError(abi.EEXIST)
 
 
-def _unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
+def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
+    """Perform `unlink-file-at`. Raises `FileError`."""
     if path.endswith("/"):  # as in `_check_link_name`
         is_folder = at.files.stat_at(at.number, 0, path.rstrip("/")).filetype == abi.FILETYPE_DIRECTORY
         raise FileError(abi.EISDIR if is_folder else abi.ENOTDIR)
-    check_entry(caller, at, path, exists=True)
+    _check_entry(caller, at, path, exists=True)
     at.files.create_or_remove("path_unlink_file", at.number, path)
 
 
@@ -351,18 +398,19 @@ def _link_at(caller: Caller, at: Descriptor, path_flags: Any, path: str, other: 
     _check_same_store(at, other)
     at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path)  # Linux reports a missing source first
     _check_link_name(other, new)
-    check_entry(caller, other, new, exists=False)
+    _check_entry(caller, other, new, exists=False)
     at.files.link(at.number, _lookup_flag_bits(path_flags), path, other.number, new)
 
 
 def _rename_at(caller: Caller, at: Descriptor, path: str, other: Descriptor, new: str) -> None:
     _check_same_store(at, other)
-    check_entry(caller, at, path, exists=True)
-    check_entry(caller, other, new, exists=None)
+    _check_entry(caller, at, path, exists=True)
+    _check_entry(caller, other, new, exists=None)
     at.files.rename(at.number, path, other.number, new)
 
 
-def _read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
+def read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
+    """Perform `readlink-at`, or the command in its path (`file_control.py`). Raises `FileError`."""
     if file_control.is_command(caller, path):
         return file_control.run_command(caller, at, path)
     return at.files.read_link(at.number, path)
@@ -370,7 +418,7 @@ def _read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
 
 def _symlink_at(caller: Caller, at: Descriptor, target: str, path: str) -> None:
     _check_link_name(at, path)
-    check_entry(caller, at, path, exists=False)
+    _check_entry(caller, at, path, exists=False)
     at.files.symlink(target, at.number, path)
 
 
@@ -426,7 +474,7 @@ FILESYSTEM_TYPES_FUNCTIONS: Final = {
     "[method]descriptor.read": _function_with_error_code(_read),
     "[method]descriptor.write": _function_with_error_code(_write),
     "[method]descriptor.read-directory": _function_with_error_code(_read_directory),
-    "[method]descriptor.sync": _function_with_error_code(_sync),
+    "[method]descriptor.sync": _function_with_error_code(sync),
     "[method]descriptor.create-directory-at": _function_with_error_code(
         _path_operation_handler("path_create_directory")
     ),
@@ -435,13 +483,13 @@ FILESYSTEM_TYPES_FUNCTIONS: Final = {
     "[method]descriptor.set-times-at": _function_with_error_code(_set_times_at),
     "[method]descriptor.link-at": _function_with_error_code(_link_at),
     "[method]descriptor.open-at": _function_with_error_code(_open_at),
-    "[method]descriptor.readlink-at": _function_with_error_code(_read_link_at),
+    "[method]descriptor.readlink-at": _function_with_error_code(read_link_at),
     "[method]descriptor.remove-directory-at": _function_with_error_code(
         _path_operation_handler("path_remove_directory")
     ),
     "[method]descriptor.rename-at": _function_with_error_code(_rename_at),
     "[method]descriptor.symlink-at": _function_with_error_code(_symlink_at),
-    "[method]descriptor.unlink-file-at": _function_with_error_code(_unlink_file_at),
+    "[method]descriptor.unlink-file-at": _function_with_error_code(unlink_file_at),
     "[method]descriptor.is-same-object": ComponentFunction(_is_same_file),
     "[method]descriptor.metadata-hash": _function_with_error_code(_metadata_hash),
     "[method]descriptor.metadata-hash-at": _function_with_error_code(_metadata_hash_at),

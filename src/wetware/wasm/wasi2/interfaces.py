@@ -35,7 +35,7 @@ from wetware.wasm.wasi2.http import functions as http
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.wasm.component.hostcall import ComponentFunction, NoArgumentFunction
+    from wetware.wasm.component.hostcall import HostFunction
 
 __all__ = [
     "INTERFACES",
@@ -47,13 +47,13 @@ __all__ = [
 
 THREADS_INTERFACE: Final = "ww:guest/threads"
 
-_NO_FUNCTIONS: Final[Mapping[str, ComponentFunction | NoArgumentFunction]] = {}
+_NO_FUNCTIONS: Final[Mapping[str, HostFunction]] = {}
 
 PROVIDED_BY_WASMTIME: Final = frozenset(
     {"wasi:random/random", "wasi:random/insecure", "wasi:random/insecure-seed"}
 )
 
-INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | NoArgumentFunction]]] = {
+INTERFACES: Final[Mapping[str, Mapping[str, HostFunction]]] = {
     "wasi:io/poll": io.POLL_FUNCTIONS,
     "wasi:io/error": io.ERROR_FUNCTIONS,
     "wasi:io/streams": io.STREAM_FUNCTIONS,

@@ -21,15 +21,13 @@ import errno
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.wasm.component.bytes_as_text import bytes_of, decoded_byte_count, text_of
+from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.traps import trap
 from wetware.wasm.wasi.functions import write_within_output_limit
 from wetware.wasm.wasi2.signatures import WRITE_PERMIT_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from wetware.wasm.caller import Caller
     from wetware.wasm.memory.host_memory import HostMemory
     from wetware.wasm.streams.inputs import Input
@@ -43,6 +41,11 @@ __all__ = [
     "InputStream",
     "OutputStream",
     "Pollable",
+    "blocking_flush",
+    "blocking_read",
+    "check_write",
+    "failure_result",
+    "write",
 ]
 
 
@@ -152,7 +155,8 @@ def _forget_frames(error: OSError) -> None:
     error.__traceback__ = error.__context__ = error.__cause__ = None
 
 
-def _failure_result(error: OSError) -> tuple[bool, tuple[str, OSError | None]]:
+def failure_result(error: OSError) -> tuple[bool, tuple[str, OSError | None]]:
+    """Return the result of a stream's failed call."""
     _forget_frames(error)
     if error.errno == errno.EPIPE:
         return _CLOSED_RESULT
@@ -190,20 +194,6 @@ class InputStream:
             return b""
         try:
             return self._source.read(caller, limit)
-        except OSError:
-            self._failed = True
-            raise
-
-    def read_text(self, limit: int) -> bytes | None:
-        """Like `read`, but return the bytes encoded as text, or None if the source does not support that.
-
-        A source supports this by having a `read_text` method, which must never block. Raises `OSError`.
-        """
-        read: Callable[[int], bytes] | None = getattr(self._source, "read_text", None)
-        if self._failed or read is None:
-            return None
-        try:
-            return read(limit)
         except OSError:
             self._failed = True
             raise
@@ -260,26 +250,6 @@ class OutputStream:
         self._pending = self._pending + content if self._pending else content
         self.flush(caller)
 
-    def add_text(self, caller: Caller, text: bytes) -> bool:
-        """Write bytes that are encoded as text, if the output supports that.
-
-        Return True if they were written.
-
-        An output supports this by having a `write_text` method, which must never block. Raises `OSError`.
-        """
-        write: Callable[[bytes], int] | None = getattr(self._output, "write_text", None)
-        if self._pending or self._failed or write is None:
-            return False
-        try:
-            taken = write(text)
-        except OSError:
-            self._failed = self.closes_on_error
-            raise
-        if taken < decoded_byte_count(text):
-            self._pending = bytes_of(text)[taken:]
-            self._charge_pending(caller)
-        return True
-
     def flush(self, caller: Caller) -> bool:
         """Write the buffered bytes. Return False if some remain and the fiber must wait. Raises `OSError`."""
         if self._output is None or self._failed:
@@ -326,17 +296,18 @@ class OutputStream:
 
 
 def _read(caller: Caller, stream: InputStream, length: int) -> Any:
-    got = _blocking_read(caller, stream, length)
+    got = blocking_read(caller, stream, length)
     return (True, b"") if got is BLOCKED else got
 
 
-def _blocking_read(caller: Caller, stream: InputStream, length: int) -> Any:
+def blocking_read(caller: Caller, stream: InputStream, length: int) -> Any:
+    """Perform `blocking-read`, and return its result or `BLOCKED`."""
     if not length:
         return True, b""
     try:
         content = stream.read(caller, length)
     except OSError as error:
-        return _failure_result(error)
+        return failure_result(error)
     if content is None:
         return BLOCKED
     return (True, content) if content else _CLOSED_RESULT
@@ -348,15 +319,7 @@ def _read_text(caller: Caller, stream: InputStream, length: int) -> Any:
 
 
 def _blocking_read_text(caller: Caller, stream: InputStream, length: int) -> Any:
-    if not length:
-        return True, text_of(b"")
-    try:
-        text = stream.read_text(length)
-    except OSError as error:
-        return _failure_result(error)
-    if text is not None:
-        return (True, text) if len(text) > 1 else _CLOSED_RESULT
-    got = _blocking_read(caller, stream, length)
+    got = blocking_read(caller, stream, length)
     return got if got is BLOCKED or not got[0] else (True, text_of(got[1]))
 
 
@@ -369,62 +332,60 @@ def _skip(caller: Caller, stream: InputStream, length: int) -> Any:
 
 
 def _blocking_skip(caller: Caller, stream: InputStream, length: int) -> Any:
-    return _as_byte_count(_blocking_read(caller, stream, length))
+    return _as_byte_count(blocking_read(caller, stream, length))
 
 
-def _check_write(caller: Caller, stream: OutputStream) -> Any:
+def check_write(caller: Caller, stream: OutputStream) -> Any:
+    """Perform `check-write`, and return its result."""
     try:
         return True, stream.writable_byte_count(caller)
     except OSError as error:
-        return _failure_result(error)
+        return failure_result(error)
 
 
-def _write(caller: Caller, stream: OutputStream, content: bytes) -> Any:
+def write(caller: Caller, stream: OutputStream, content: bytes) -> Any:
+    """Perform `write`, and return its result."""
     try:
         stream.write_all(caller, content)
     except OSError as error:
-        return _failure_result(error)
+        return failure_result(error)
     return True, None
 
 
 def _write_text(caller: Caller, stream: OutputStream, text: bytes) -> Any:
-    try:
-        if stream.add_text(caller, text):
-            return True, None
-    except OSError as error:
-        return _failure_result(error)
-    return _write(caller, stream, bytes_of(text))
+    return write(caller, stream, bytes_of(text))
 
 
 def _write_text_and_flush(caller: Caller, stream: OutputStream, text: bytes) -> Any:
     got = _write_text(caller, stream, text)
-    return _blocking_flush(caller, stream) if got[0] else got
+    return blocking_flush(caller, stream) if got[0] else got
 
 
 def _write_zeroes(caller: Caller, stream: OutputStream, length: int) -> Any:
-    return _write(caller, stream, bytes(length))
+    return write(caller, stream, bytes(length))
 
 
 def _flush(caller: Caller, stream: OutputStream) -> Any:
-    got = _blocking_flush(caller, stream)
+    got = blocking_flush(caller, stream)
     return (True, None) if got is BLOCKED else got
 
 
-def _blocking_flush(caller: Caller, stream: OutputStream, *_written: Any) -> Any:
+def blocking_flush(caller: Caller, stream: OutputStream, *_written: Any) -> Any:
+    """Perform `blocking-flush`, and return its result or `BLOCKED`."""
     try:
         return (True, None) if stream.flush(caller) else BLOCKED
     except OSError as error:
-        return _failure_result(error)
+        return failure_result(error)
 
 
 def _write_and_flush(caller: Caller, stream: OutputStream, content: bytes) -> Any:
-    got = _write(caller, stream, content)
-    return _blocking_flush(caller, stream) if got[0] else got
+    got = write(caller, stream, content)
+    return blocking_flush(caller, stream) if got[0] else got
 
 
 def _write_zeroes_and_flush(caller: Caller, stream: OutputStream, length: int) -> Any:
     got = _write_zeroes(caller, stream, length)
-    return _blocking_flush(caller, stream) if got[0] else got
+    return blocking_flush(caller, stream) if got[0] else got
 
 
 def _splice(caller: Caller, stream: OutputStream, source: InputStream, length: int) -> Any:
@@ -433,15 +394,15 @@ def _splice(caller: Caller, stream: OutputStream, source: InputStream, length: i
 
 
 def _blocking_splice(caller: Caller, stream: OutputStream, source: InputStream, length: int) -> Any:
-    permitted = _check_write(caller, stream)
+    permitted = check_write(caller, stream)
     if not permitted[0]:
         return permitted
     if not permitted[1]:
         return BLOCKED
-    got = _blocking_read(caller, source, min(length, permitted[1]))
+    got = blocking_read(caller, source, min(length, permitted[1]))
     if got is BLOCKED or not got[0]:
         return got
-    written = _write(caller, stream, got[1])
+    written = write(caller, stream, got[1])
     return (True, len(got[1])) if written[0] else written
 
 
@@ -458,28 +419,28 @@ _FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`comp
     "ww-blocking-read": ComponentFunction(_blocking_read_text, inline=True),
     "ww-write": ComponentFunction(_write_text, inline=True),
     "ww-blocking-write-and-flush": ComponentFunction(
-        _write_text_and_flush, again=_blocking_flush, inline=True
+        _write_text_and_flush, again=blocking_flush, inline=True
     ),
 }
 
 STREAM_FUNCTIONS: Final = {
     **_FAST_FUNCTIONS,
     "[method]input-stream.read": ComponentFunction(_read),
-    "[method]input-stream.blocking-read": ComponentFunction(_blocking_read),
+    "[method]input-stream.blocking-read": ComponentFunction(blocking_read),
     "[method]input-stream.skip": ComponentFunction(_skip),
     "[method]input-stream.blocking-skip": ComponentFunction(_blocking_skip),
     "[method]input-stream.subscribe": ComponentFunction(_readable),
-    "[method]output-stream.check-write": ComponentFunction(_check_write, inline=True),
-    "[method]output-stream.write": ComponentFunction(_write),
+    "[method]output-stream.check-write": ComponentFunction(check_write, inline=True),
+    "[method]output-stream.write": ComponentFunction(write),
     "[method]output-stream.blocking-write-and-flush": ComponentFunction(
-        _write_and_flush, again=_blocking_flush
+        _write_and_flush, again=blocking_flush
     ),
     "[method]output-stream.flush": ComponentFunction(_flush),
-    "[method]output-stream.blocking-flush": ComponentFunction(_blocking_flush, inline=True),
+    "[method]output-stream.blocking-flush": ComponentFunction(blocking_flush, inline=True),
     "[method]output-stream.subscribe": ComponentFunction(_writable),
     "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes),
     "[method]output-stream.blocking-write-zeroes-and-flush": ComponentFunction(
-        _write_zeroes_and_flush, again=_blocking_flush
+        _write_zeroes_and_flush, again=blocking_flush
     ),
     "[method]output-stream.splice": ComponentFunction(_splice),
     "[method]output-stream.blocking-splice": ComponentFunction(_blocking_splice),

@@ -17,9 +17,9 @@ from wetware.wasm.wasi2.io import InputStream, OutputStream
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_nodes import OpenFile
+    from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.files.pipes import Pipes
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.descriptors import Descriptor
 
 __all__ = ["PipeInput", "PipeOutput"]
 

@@ -51,9 +51,11 @@ if TYPE_CHECKING:
 
 __all__ = [
     "FILE_ERROR",
+    "MAX_PATH_ARGUMENT_BYTES",
     "MAX_READ_BYTES",
     "RESOURCES",
     "RESOURCE_ALIASES",
+    "RIGHTS",
     "SIGNATURES",
     "WRITE_PERMIT_BYTES",
     "WRITE_REFUSED",
@@ -67,6 +69,8 @@ MAX_POSITIONED_WRITE_BYTES: Final = 4 << 20
 """The maximum number of bytes that `descriptor.write` takes as a list. wasmtime passes no more."""
 MAX_RESPONSE_WRITE_BYTES: Final = 1 << 20
 """The maximum number of bytes that a web application writes in one call."""
+MAX_PATH_ARGUMENT_BYTES: Final = 2 * MAX_PATH_BYTES
+"""A path is followed by a command in `file_control.py`, which therefore needs room too."""
 MAX_POLLABLES: Final = 1024
 MAX_HOST_NAME_BYTES: Final = 1024
 MAX_DIRECT_CALL_BYTES: Final = 256 << 10
@@ -105,8 +109,7 @@ _TEXT, _BYTES, _ENCODED = string(), list_of(U8), string(form="encoded")
 _POLLABLE, _INPUT, _OUTPUT = own("pollable"), own("input-stream"), own("output-stream")
 _DATETIME: Final = record(seconds=U64, nanoseconds=U32)
 _READ_LENGTH: Final = length(U64, MAX_READ_BYTES)
-# A path is followed by a command in `file_control.py`, which therefore needs room too.
-_PATH: Final = string(2 * MAX_PATH_BYTES)
+_PATH: Final = string(MAX_PATH_ARGUMENT_BYTES)
 
 
 # --- wasi:io ---
@@ -160,7 +163,7 @@ FILE_ERROR: Final = enumeration(
 _FILE_TYPE: Final = enumeration(
     "unknown block-device character-device directory fifo symbolic-link regular-file socket"
 )
-_RIGHTS: Final = flags(
+RIGHTS: Final = flags(
     "read write file-integrity-sync data-integrity-sync requested-write-sync mutate-directory"
 )
 _FOLLOW: Final = flags("symlink-follow")
@@ -203,7 +206,7 @@ _FILES: Final = {
                 U64, U64, enumeration("normal sequential random will-need dont-need no-reuse")
             ),
             **dict.fromkeys(("sync", "sync-data"), _file_call()),
-            "get-flags": _file_call(ok=_RIGHTS),
+            "get-flags": _file_call(ok=RIGHTS),
             "get-type": _file_call(ok=_FILE_TYPE),
             "set-size": _file_call(U64),
             "set-times": _file_call(_NEW_TIME, _NEW_TIME),
@@ -222,7 +225,7 @@ _FILES: Final = {
             "set-times-at": _file_call(_FOLLOW, _PATH, _NEW_TIME, _NEW_TIME),
             "link-at": _file_call(_FOLLOW, _PATH, borrow("descriptor"), _PATH),
             "open-at": _file_call(
-                _FOLLOW, _PATH, flags("create directory exclusive truncate"), _RIGHTS, ok=own("descriptor")
+                _FOLLOW, _PATH, flags("create directory exclusive truncate"), RIGHTS, ok=own("descriptor")
             ),
             "readlink-at": _file_call(_PATH, ok=_TEXT),
             "rename-at": _file_call(_PATH, borrow("descriptor"), _PATH),
@@ -325,6 +328,7 @@ _THREADS: Final = {
     "park": _function(U32, S64, BOOL, returns=BOOL),
     "unpark": _function(U32, U32),
     "yield-turn": _function(),
+    "memory-call": _function(U32),  # its operations are in `memory_calls.py`
     **dict.fromkeys(("drop-handle", "wake-loop"), _function(U32)),
     "run-alone": _function(BOOL),
     "count": _function(returns=U32),

@@ -8,8 +8,15 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, NoArgumentFunction
+from wetware.wasm.component.hostcall import (
+    BLOCKED,
+    ComponentFunction,
+    HostFunction,
+    MemoryFunction,
+    NoArgumentFunction,
+)
 from wetware.wasm.wasi2.clocks import FAR_FUTURE_NS
+from wetware.wasm.wasi2.memory_calls import confirm_memory_calls, perform_memory_call
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -69,7 +76,9 @@ def _set_park_deadline(caller: Caller, thread: Thread) -> bool:
 
 
 def _unpark(caller: Caller, address: int, count: int) -> None:
-    if caller.threads is not None:
+    if not count:  # a saved interpreter may resume on a node of 0.3.0, which does nothing here
+        confirm_memory_calls(caller, address)
+    elif caller.threads is not None:
         caller.threads.unpark(address, count)
 
 
@@ -79,8 +88,7 @@ def _yield_to_other_threads(caller: Caller) -> None:
 
 
 def _drop_handle(caller: Caller, number: int) -> None:
-    caller.handles.drop(number)
-    caller.handles.close_dropped_resources()  # or a closed file would keep its locks until the next call
+    caller.handles.close_now(number)
 
 
 def _wake_loop(caller: Caller, identifier: int) -> None:
@@ -103,11 +111,12 @@ def _set_thread_names(caller: Caller, names: str) -> None:
         caller.threads.names = "".join(filter(str.isprintable, names[:MAX_NAMES_LENGTH]))
 
 
-THREAD_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
+THREAD_FUNCTIONS: Final[dict[str, HostFunction]] = {
     "spawn": ComponentFunction(_spawn, again=_finish_spawn),
     "park": ComponentFunction(_park, again=_finish_park),
     "unpark": ComponentFunction(_unpark, inline=True),
     "yield-turn": ComponentFunction(_yield_to_other_threads),
+    "memory-call": MemoryFunction(perform_memory_call),
     "drop-handle": ComponentFunction(_drop_handle, inline=True),
     "wake-loop": ComponentFunction(_wake_loop, inline=True),
     "run-alone": ComponentFunction(_set_exclusive_thread, inline=True),

@@ -27,8 +27,8 @@ from wetware.wasm.wasi2.guest import schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.posix.descriptions import Description
-    from wetware.wasm.wasi2.descriptors import Descriptor
 
 __all__ = [
     "control",

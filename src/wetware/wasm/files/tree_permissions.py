@@ -15,16 +15,17 @@ from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_nodes import Node
-    from wetware.wasm.wasi2.descriptors import Descriptor
+    from wetware.wasm.files.open_files import Descriptor
 
 __all__ = ["check_entry", "check_open"]
 
+_CREATE, _EXCLUSIVE, _TRUNCATE = 1, 4, 8
 
-def _find(caller: Caller, at: Descriptor, path: str, *, follow: bool) -> tuple[list[Node], Node | None]:
+
+def _find(at: Descriptor, path: str, *, follow: bool) -> tuple[list[Node], Node | None]:
     """Return a path's folders and its node, or neither if no check applies."""
-    if (view := caller.handles.shared) is not None and not view.is_root and isinstance(at.files, FileTree):
+    if isinstance(at.files, FileTree):
         try:
             above, _, node = resolve(at.files.get_open_file(at.number), path, follow=follow)
         except FileError:  # the call itself reports that
@@ -38,22 +39,22 @@ def _require(node: Node, bits: int) -> None:
         raise FileError(abi.EACCES)
 
 
-def check_open(caller: Caller, at: Descriptor, path: str, flags: frozenset[str]) -> None:
-    """Raise `FileError` if a file may not be opened. `flags` has all three kinds of flags of `open-at`."""
-    is_exclusive = "create" in flags and "exclusive" in flags
-    above, node = _find(caller, at, path, follow="symlink-follow" in flags and not is_exclusive)
+def check_open(at: Descriptor, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> None:
+    """Raise `FileError` if a file may not be opened. The arguments are those of `FileTree.open`."""
+    is_exclusive = flags & _CREATE and flags & _EXCLUSIVE
+    above, node = _find(at, path, follow=bool(lookup) and not is_exclusive)
     if node is None:
-        if above and "create" in flags:
+        if above and flags & _CREATE:
             _require(above[-1], stat.S_IWUSR)
     elif not is_exclusive:
-        _require(node, stat.S_IRUSR * ("read" in flags) | stat.S_IWUSR * bool(flags & {"write", "truncate"}))
+        _require(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or flags & _TRUNCATE))
 
 
-def check_entry(caller: Caller, at: Descriptor, path: str, *, exists: bool | None) -> None:
+def check_entry(at: Descriptor, path: str, *, exists: bool | None) -> None:
     """Raise `FileError` if a name may not be added to or removed from its folder.
 
     If the name's presence differs from `exists`, the call has another error to report.
     """
-    above, node = _find(caller, at, path.rstrip("/"), follow=False)
+    above, node = _find(at, path.rstrip("/"), follow=False)
     if above and exists in (None, node is not None):
         _require(above[-1], stat.S_IWUSR)
