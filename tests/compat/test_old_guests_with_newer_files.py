@@ -1,11 +1,11 @@
-"""An interpreter that an earlier version saved does not overwrite files that are newer than it."""
+"""A saved interpreter keeps its open files across versions, and overwrites none that is newer than it."""
 
 import subprocess
 import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from versions import checkout_or_skip, environment, formats
+from versions import PREVIOUS_RELEASE, ROOT, checkout_or_skip, environment, formats
 
 import wetware
 
@@ -52,3 +52,25 @@ async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monk
                 results = [await python.run(each.format(2)) for each in WRITES]
                 assert (await python.run(READ)).value == ["1", "1", "12", b"n", 1]
                 assert not any(each.ok for each in results)
+
+
+@pytest.mark.parametrize("version", formats(first=4))
+async def test_session_of_an_earlier_version_resumes_with_its_open_files(version, tmp_path, monkeypatch):
+    env = environment(checkout_or_skip(version), tmp_path)
+    source = OPEN + "\n".join(WRITES).format(1)
+    subprocess.run([sys.executable, "-c", SAVE, source], env=env, check=True)  # noqa: ASYNC221 - as above
+    monkeypatch.setenv("WW_DATA", env["WW_DATA"])
+    async with wetware.Node() as node:
+        for name, isolation in ("used", "shared"), ("unused", "process"):
+            async with node.interpreter(keep=name, isolation=isolation) as python:
+                assert (await python.run("\n".join(WRITES).format(2))).stderr == ""
+                assert (await python.run(READ)).value == ["12", "12", "2", b"n", 3]
+
+
+def test_previous_release_resumes_a_current_session_with_its_open_files(tmp_path):
+    """Its host has no `memory-call`, so the interpreter must make the ordinary calls there."""
+    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(PREVIOUS_RELEASE)))
+    subprocess.run([sys.executable, "-c", SAVE, OPEN + "\n".join(WRITES).format(1)], env=new, check=True)
+    check = "assert open('text').read() == open('raw').read() == '12' and 'db' in os.listdir()"
+    source = "\n".join([*WRITES, check]).format(2)
+    subprocess.run([sys.executable, "-c", SAVE, source], env=old, check=True)

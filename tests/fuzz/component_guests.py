@@ -32,6 +32,7 @@ from wetware.wasm import value_types as types
 from wetware.wasm.value_types import Signature, ValueType
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX
 from wetware.wasm.wasi2.interfaces import THREADS_INTERFACE, import_name_for_plain_handles
+from wetware.wasm.wasi2.memory_calls import OPERATIONS, REQUEST
 from wetware.wasm.wasi2.signatures import RESOURCES, SIGNATURES
 
 PAGES = 32
@@ -42,6 +43,14 @@ DIRECTORY_SLOTS = [SLOTS - 12, SLOTS - 8, SLOTS - 4]
 BYTES = {"bool": 1, "u8": 1, "u16": 2, "u32": 4, "s32": 4, "char": 4, "u64": 8, "s64": 8}
 STDIN, READ = ("wasi:cli/stdin", "get-stdin"), ("wasi:io/streams", "[method]input-stream.blocking-read")
 DROP = (THREADS_INTERFACE, "drop-handle")
+MEMORY_CALL = (THREADS_INTERFACE, "memory-call")
+MEMORY_ARGUMENTS = {
+    "path": SIGNATURES["wasi:filesystem/types"]["[method]descriptor.readlink-at"].parameters[1],
+    "bytes": SIGNATURES["wasi:io/streams"]["[method]output-stream.write"].parameters[1],
+    "flags": types.flags("read write a b"),
+    "length": types.U32,
+}
+REQUEST_ADDRESS, DESCRIPTION_ADDRESS = 3072, 3200
 CONNECT, WAIT = ("wasi:sockets/tcp", "[method]tcp-socket.start-connect"), ("ww:guest/host", "wait")
 LOOPBACK_CALLS = [
     ("wasi:sockets/instance-network", "instance-network"),
@@ -382,6 +391,8 @@ class ComponentGuest:
             interfaces.add("wasi:io/poll")
         favourites = [key for key in keys if key[0] in interfaces]
         favourites = rng.sample(favourites, min(len(favourites), rng.choice([10, 30, 200])))
+        if MEMORY_CALL in self.functions and rng.random() < 0.6:  # one function stands for a whole table
+            favourites += [MEMORY_CALL] * len(favourites)
         self._entries, self._made = [], Counter()
         # Random calls rarely combine valid handles with a huge string, so some scripts begin with one.
         takers = [
@@ -430,6 +441,9 @@ class ComponentGuest:
         keys = [rng.choice(self.makers[kind]), rng.choice(users or others), rng.choice(others)][
             : rng.choice([1, 2, 2, 3])
         ]
+        if MEMORY_CALL in self.functions and rng.random() < 0.3:
+            keys = [MEMORY_CALL] * len(keys)
+            self._provide(rng, script, self.makers["directory-entry-stream"][0], port, depth=3)
         for key in keys:
             self._provide(rng, script, key, port, depth=3)
         script.repeat(9000 // len(keys) ** 2, lambda: [self._call(rng, script, key, 0, port) for key in keys])
@@ -525,6 +539,9 @@ class ComponentGuest:
     def _call(self, rng, script, key, wildness, port, *, huge=False):
         if script.is_full or ((key == DROP or key[1] in ENDING) and rng.random() < 0.9):
             return
+        if key == MEMORY_CALL and key[1] != self.wrong and rng.random() < 0.97:
+            self._call_in_memory(rng, script, wildness, port)
+            return
         signature, needed = self.functions[key], []
         arguments = Arguments(rng, script, wildness, port, needed, at_path="-at" in key[1], huge=huge)
         operands = [each for kind in signature.parameters for each in arguments.flat(kind)]
@@ -543,6 +560,48 @@ class ComponentGuest:
                     script.only_if(conditions, partial(script.add, COPY, slot, address, 4))
 
         script.only_if([(slot, -1, False) for slot in needed[:4]], emit)
+
+    def _call_in_memory(self, rng, script, wildness, port):
+        """Add a request for one of the operations of `memory-call`."""
+        number, (name, operation) = rng.choice(
+            [*enumerate(OPERATIONS.items()), (0, ("open", OPERATIONS["open"]))]
+        )
+        resource, needed = operation.resource or rng.choice(KINDS), []
+        takes_handle = (
+            key for key, each in self.functions.items() if types.borrow(resource) in each.parameters
+        )
+        if (user := next(takes_handle, None)) is not None:
+            self._provide(rng, script, user, port, depth=3)
+        if not script.has_space_for(20):
+            return
+
+        def address(usual):
+            return edge(rng, 32) if rng.random() < wildness else usual
+
+        arguments = Arguments(
+            rng, script, wildness, port, needed, at_path="path" in operation.arguments, huge=False
+        )
+        (handle,) = arguments.flat(types.borrow(resource))
+        words = []
+        for each in operation.arguments:
+            words += [address(HEAP)] if each == "buffer" else arguments.flat(MEMORY_ARGUMENTS[each])
+        words = [word % 2**32 for word in (*words, *[0] * 5)[:5]]
+        last = address(DESCRIPTION_ADDRESS) if name == "open" else rng.choice([0, 0, 100, edge(rng, 64)])
+        request = REQUEST.pack(address(number), address(RESULT), handle % 2**32, *words, last)
+
+        def emit():
+            script.add(COPY, REQUEST_ADDRESS, script.put(request), REQUEST.size)
+            if isinstance(handle, Slot):
+                script.add(COPY, REQUEST_ADDRESS + 8, int(handle), 4)
+            script.store(RESULT, 1)
+            script.add(self.operations[MEMORY_CALL], address(REQUEST_ADDRESS))
+            if name == "open":
+                keep = partial(script.add, COPY, first_slot("descriptor"), RESULT + 4, 4)
+                script.only_if([(RESULT, 255, True)], keep)
+            elif name == "drop" and isinstance(handle, Slot) and rng.random() > 10 * wildness:
+                script.store(int(handle), 0)
+
+        script.only_if([(slot, -1, False) for slot in needed], emit)
 
 
 def first_slot(resource):

@@ -1,49 +1,66 @@
 """Common file operations make few host calls."""
 
 import fcntl
+from functools import partial
 
 from guests_fixtures import PYTHON_GUESTS
 
 import wetware
 from wetware.wasm.fiber import Fiber
+from wetware.wasm.wasi2 import memory_calls
 
 pytestmark = PYTHON_GUESTS
 
 
-def record_calls(monkeypatch, owner, name):
-    """Return a list that receives the first argument of each call of a method."""
-    calls, method = [], getattr(owner, name)
-    monkeypatch.setattr(owner, name, lambda self, *given: calls.append(given[0]) or method(self, *given))
-    return calls
+def after_each_call(monkeypatch, observe):
+    """Call a function with the fiber after each host call of either kind."""
+    complete, operations = Fiber.complete_call, memory_calls._BY_NUMBER
+
+    def observed(handler, fiber, *arguments):
+        try:
+            return handler(fiber, *arguments)
+        finally:
+            observe(fiber)
+
+    monkeypatch.setattr(Fiber, "complete_call", lambda *arguments: observed(complete, *arguments))
+    wrapped = [each._replace(handler=partial(observed, each.handler)) for each in operations]
+    monkeypatch.setattr(memory_calls, "_BY_NUMBER", wrapped)
 
 
 def granting(folder):
     return {"dirs": [wetware.Dir(folder, "/data", writable=True)], "isolation": "shared"}
 
 
-async def test_reading_a_small_text_file_takes_eight_host_calls(node, monkeypatch):
-    async with node.interpreter(isolation="shared") as python:
-        await python.run("import pathlib; path = pathlib.Path('a'); path.write_text('a')")
-        calls = record_calls(monkeypatch, Fiber, "complete_call")
-        assert (await python.run("for _ in range(200): assert path.read_text() == 'a'")).ok
-        assert len(calls) // 200 == 8
+async def test_common_operations_take_few_host_calls(node, tmp_path, monkeypatch):
+    expected = {"path.read_text()": 4, "path.write_text('a')": 3, "path.stat()": 1, "os.listdir(folder)": 7}
+    setup = "path = pathlib.Path(folder, 'a')\nfor name in 'abcdefghij': path.with_name(name).write_text('a')"
+    calls = []
+    async with node.interpreter(**granting(tmp_path)) as python:
+        after_each_call(monkeypatch, calls.append)
+        for folder in "/tmp", "/data":
+            assert (await python.run(f"import os, pathlib; {setup}", values={"folder": folder})).ok
+            for source, count in expected.items():
+                calls.clear()
+                assert (await python.run(f"for _ in range(200): {source}")).ok
+                assert len(calls) // 200 == count, (folder, source)
 
 
 async def test_closing_a_file_releases_its_lock_without_a_further_call(node, tmp_path, monkeypatch):
-    locked, complete = [], Fiber.complete_call
+    locked = []
 
-    def note_lock(fiber, errno):
+    def note_lock(fiber):
         with (tmp_path / "a").open() as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
                 locked.append(len(fiber.handles._types))
-        complete(fiber, errno)
 
     async with node.interpreter(**granting(tmp_path)) as python:
         await python.run("import fcntl; file = open('/data/a', 'w'); fcntl.flock(file, fcntl.LOCK_EX)")
-        monkeypatch.setattr(Fiber, "complete_call", note_lock)
-        assert (await python.run("import os; os.fstat(file.fileno()); file.close()")).ok
+        after_each_call(monkeypatch, note_lock)
+        assert (
+            await python.run("import os; os.fstat(file.fileno()); os.fstat(file.fileno()); file.close()")
+        ).ok
     assert locked[-1] == locked[-2], "the lock has outlasted the call that dropped the handle"
 
 
