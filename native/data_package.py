@@ -30,6 +30,7 @@ from python_wheels import pack_of
 
 from wetware import __version__
 from wetware.errors import WetwareError
+from wetware.packages.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.wasm.python.data_package import (
     BYTECODE_FOLDER,
     INDEX_FOLDER,
@@ -39,7 +40,6 @@ from wetware.wasm.python.data_package import (
     PREPARED_LIBRARIES_FOLDER,
     WHEELS_FOLDER,
 )
-from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.wasm.python.shipped_wheels import PACK_NAME
 from wetware.wasm.python.wheels import normalize_package_name
 

@@ -20,8 +20,8 @@ import wetware
 from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 from wetware.kv.etcd.member import import_etcd_libraries
-from wetware.wasm.python.fetch import how_to_install
-from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
+from wetware.packages.fetch import how_to_install
+from wetware.packages.guest_pip import GUEST_ENVIRONMENT_MARKERS
 
 ROOT = Path(__file__).parent.parent
 PYPROJECT = (ROOT / "pyproject.toml").read_text(encoding="utf-8")

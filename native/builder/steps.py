@@ -26,7 +26,7 @@ from builder.system import (
 )
 from builder.wheel_file import file_stem, write_wheel
 from builder.workspace import Tree
-from wetware.wasm.python.accelerated import without_native_code, works_without_native_code
+from wetware.packages.accelerated import without_native_code, works_without_native_code
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -17,12 +17,12 @@ from tiny_wheels import make_wheel
 from wetware.base import plain_data
 from wetware.cluster.core.policy import AccountLimits, Grant, Policy
 from wetware.errors import LocalError
+from wetware.packages import fetch as pip_runner
+from wetware.packages import index_wheels
+from wetware.packages.declared import DeclaredDependencies
+from wetware.packages.index_wheels import fetch_index_wheels
 from wetware.sandbox import packages
 from wetware.services.blobs.store import BlobStore
-from wetware.wasm.python import fetch as pip_runner
-from wetware.wasm.python import index_wheels
-from wetware.wasm.python.declared import DeclaredDependencies
-from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.wheels import Wheel
 from wetware.work.node import package_programs
 

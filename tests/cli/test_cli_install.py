@@ -20,8 +20,8 @@ from wetware.cli import prebuilt_extras
 from wetware.cli.app import run_command_line
 from wetware.cli.checks import Finding, run_check
 from wetware.cli.doctor import Health
+from wetware.packages.fetch import how_to_install
 from wetware.wasm.python import data_package
-from wetware.wasm.python.fetch import how_to_install
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key, load_or_create_key
 from wetware.cluster.keys.key_paths import load_ring
+from wetware.packages.declared import read_dependencies
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, read_program_files
-from wetware.wasm.python.declared import read_dependencies
 
 SAVED = {
     "utf-8 with a mark": lambda text: codecs.BOM_UTF8 + text.encode(),

@@ -15,12 +15,12 @@ from waiting import until
 
 from wetware import Dir, Limits, NotRunnableError
 from wetware.errors import LimitError
+from wetware.packages.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.python import runner
 from wetware.wasm.python.bundle import BundleError, bundle, create_archive, unbundle
-from wetware.wasm.python.guest_pip import GUEST_ENVIRONMENT_MARKERS
 
 try:
     metadata.version("componentize-py")

@@ -5,8 +5,8 @@ from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
 
 from wetware import Dir
+from wetware.packages.build import build
 from wetware.process.reasons import Exited
-from wetware.wasm.python.build import build
 
 pytestmark = PYTHON_GUESTS
 

@@ -7,9 +7,9 @@ from guests_fixtures import PYTHON_GUESTS
 from web_server import WebServer, certificate
 
 from wetware.errors import BrokenError
+from wetware.packages.build import build
 from wetware.process.reasons import Exited
 from wetware.services.http.capability import Http
-from wetware.wasm.python.build import build
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 

@@ -15,12 +15,13 @@ from builder.system import BuildError
 from tiny_wheels import make_wheel
 
 from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.packages import fetch
+from wetware.packages.build import build
+from wetware.packages.findings import Finding, Kind
 from wetware.sandbox.packages import program_with_packages, script_with_packages
-from wetware.wasm.python import command_files, data_package, fetch, module_code
-from wetware.wasm.python.build import build
+from wetware.wasm.python import command_files, data_package, module_code
 from wetware.wasm.python.bundle import BundleError, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
-from wetware.wasm.python.findings import Finding, Kind
 
 NATIVE = "cp314-cp314-wasi_0_0_0_wasm32"
 MODULE = {"fast/_c.cpython-314-wasm32-wasi.so": b"\0asm"}

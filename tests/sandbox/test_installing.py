@@ -19,9 +19,9 @@ from tiny_wheels import make_wheel
 from wetware import Node
 from wetware.errors import BrokenError, LocalError
 from wetware.guest import pip_command
+from wetware.packages.index_wheels import fetch_index_wheels
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
-from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.wheels import Wheel, read_wheel
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]

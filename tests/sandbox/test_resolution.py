@@ -18,13 +18,14 @@ from test_real_pip import needs_shell, sh
 from tiny_wheels import make_wheel
 
 from wetware.errors import LocalError
+from wetware.packages import download_cache
+from wetware.packages.accelerated import works_without_native_code
+from wetware.packages.index_wheels import fetch_index_wheels
+from wetware.packages.pip_choices import MAX_OLDER_RELEASES
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
-from wetware.wasm.python import data_package, download_cache
-from wetware.wasm.python.accelerated import works_without_native_code
-from wetware.wasm.python.index_wheels import fetch_index_wheels
-from wetware.wasm.python.pip_choices import MAX_OLDER_RELEASES
+from wetware.wasm.python import data_package
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

@@ -10,10 +10,10 @@ from tiny_wheels import make_wheel
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.script_packages import bundle_script_packages
+from wetware.packages.declared import is_index_requirement
 from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, create_archive, unbundle
-from wetware.wasm.python.declared import is_index_requirement
 
 pytestmark = OTHER_MODE_NIGHTLY
 

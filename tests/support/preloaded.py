@@ -27,7 +27,7 @@ def preload(name, skipped):
 
 def run(request):
     """Run a command as `python -c` or `python -m` would."""
-    sys.modules["wetware.wasm.python.download_cache"]._PROCESS = secrets.token_hex()  # drawn at its import
+    sys.modules["wetware.packages.download_cache"]._PROCESS = secrets.token_hex()  # drawn at its import
     os.environ.setdefault("WW_START_GRACE", f"{timers.GRACE_SECONDS}s")  # its default was fixed at the import
     option, program, *arguments = request["words"]
     sys.argv = [option, *arguments]

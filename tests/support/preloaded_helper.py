@@ -18,7 +18,7 @@ MODULES = {
         "wetware.wasm.engine",
     ),
     # Only pip's libraries: its own modules read the environment, and copy names that we patch.
-    "wetware.wasm.python.guest_pip:run": (
+    "wetware.packages.guest_pip:run": (
         "pip._vendor.cachecontrol",
         "pip._vendor.requests",
         "pip._vendor.rich.logging",

@@ -17,9 +17,9 @@ from tiny_wheels import make_wheel
 
 from wetware import Dir, Node
 from wetware.base.linux import pidfd_open
+from wetware.packages.declared import read_dependencies
+from wetware.packages.fetch import fetch
 from wetware.wasm.helper_process import start_helper
-from wetware.wasm.python.declared import read_dependencies
-from wetware.wasm.python.fetch import fetch
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 

@@ -11,8 +11,9 @@ import pytest
 from tiny_wheels import make_wheel
 
 from wetware.errors import BrokenError, LimitError
+from wetware.packages.build import build
+from wetware.packages.declared import read_dependencies
 from wetware.wasm import helper_process
-from wetware.wasm.python.build import build
 from wetware.wasm.python.bundle import (
     MAX_BUNDLE_BYTES,
     BundleError,
@@ -21,7 +22,6 @@ from wetware.wasm.python.bundle import (
     read_program_files,
     unbundle,
 )
-from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
 
 pytestmark = pytest.mark.slow

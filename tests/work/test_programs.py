@@ -10,8 +10,8 @@ from tenant_cluster import TENANT, tenant_cluster
 from tiny_wheels import make_wheel
 
 from wetware.errors import BrokenError, LocalError
+from wetware.packages.build import build
 from wetware.sandbox import packages
-from wetware.wasm.python.build import build
 from wetware.work.job_checks import source_of
 from wetware.work.programs import packages_with_header
 
@@ -131,7 +131,7 @@ async def test_folder_with_unusable_requirements_is_still_a_service(tmp_path, ca
 
 @pytest.mark.slow
 async def test_folder_is_still_a_service_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
-    monkeypatch.setattr("wetware.wasm.python.build.fetch", Mock(side_effect=BrokenError("out of reach")))
+    monkeypatch.setattr("wetware.packages.build.fetch", Mock(side_effect=BrokenError("out of reach")))
     (program := tmp_path / "project").mkdir()
     (program / "__main__.py").write_text("print('hello')")
     (program / "requirements.txt").write_text("uvicorn")

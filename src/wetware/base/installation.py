@@ -47,7 +47,7 @@ _ENTRY_POINT: Final = re.compile(
 
 
 class FindingRecord(TypedDict):
-    """A finding (`wasm/python/findings.py`), with a `message` that states it and any advice."""
+    """A finding (`packages/findings.py`), with a `message` that states it and any advice."""
 
     kind: str
     package: str

@@ -275,7 +275,7 @@ def _generate_bindings(source: Source, further: Sequence[Path], note: Callable[[
 def _build_python(
     path: Path, links: list[Path], note: Callable[[str], object]
 ) -> tuple[bytes, Sequence[Wheel]]:
-    from wetware.wasm.python.build import build as build_python
+    from wetware.packages.build import build as build_python
     from wetware.wasm.python.bundle import unbundle
 
     built = build_python(path, links=links, say=lambda line: note(line[:1].lower() + line[1:]))

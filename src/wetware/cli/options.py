@@ -346,7 +346,7 @@ class _RequirementParamType(TextParamType):
 
     def read(self, text: str) -> str:
         """Return a package's name and versions. pip would take other text for an option, file or URL."""
-        from wetware.wasm.python.declared import is_index_requirement
+        from wetware.packages.declared import is_index_requirement
 
         if not is_index_requirement(text):
             raise ValueError(f"{text!r} is not a package from an index, such as 'jinja2>=3'")

@@ -8,7 +8,7 @@ Invariants:
 2. An interpreter has one download at a time, of bounded size, and a bounded number in total.
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
 4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
-5. A sandbox gets findings (`wasm/python/findings.py`), and never pip's words, which can include credentials.
+5. A sandbox gets findings (`packages/findings.py`), and never pip's words, which can include credentials.
 6. A download outlives an interrupted step, but not its interpreter's process.
 7. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
 """
@@ -37,11 +37,11 @@ from wetware.base.installation import (
 )
 from wetware.base.package_extras import COMPRESSION
 from wetware.errors import WetwareError
+from wetware.packages.fetch import Receiver
+from wetware.packages.findings import Finding, Kind
+from wetware.packages.index_wheels import check_requirements, fetch_index_wheels
 from wetware.wasm.python import data_package
 from wetware.wasm.python.data_package import package_name_of
-from wetware.wasm.python.fetch import Receiver
-from wetware.wasm.python.findings import Finding, Kind
-from wetware.wasm.python.index_wheels import check_requirements, fetch_index_wheels
 from wetware.wasm.python.wheels import (
     is_library,
     merge,

@@ -34,13 +34,13 @@ from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError, NotRunnableError
+from wetware.packages.declared import header_requirements, is_index_requirement
 from wetware.sandbox.connection import os_error
 from wetware.spawn.arguments import check_values
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
-from wetware.wasm.python.declared import header_requirements, is_index_requirement
 from wetware.wasm.python.preloading import IMPORTS_FILE, encode_imports_file
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 from wetware.wasm.python.wheels import PYTHON_VERSION
@@ -260,7 +260,7 @@ def build_program(
     fetch_wheels: Callable[[Sequence[str]], list[Wheel]] | None = None,
 ) -> bytes:
     """Build a program without caching it. `fetch_wheels` is as for `build`."""
-    from wetware.wasm.python.build import build
+    from wetware.packages.build import build
 
     more = {IMPORTS_FILE: imports} if imports else {}
     if not requirements and not links:

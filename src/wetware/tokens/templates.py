@@ -10,6 +10,7 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
 from wetware.base.versions import Version
 from wetware.errors import LocalError
+from wetware.packages.index_wheels import check_requirements
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.step_limits import checked_step_limits
 from wetware.spawn.arguments import check_values
@@ -21,7 +22,6 @@ from wetware.wasm.python.data_package import (
     package_name_of,
     usual_imports,
 )
-from wetware.wasm.python.index_wheels import check_requirements
 from wetware.work.core.records import version_for_spec
 from wetware.work.job_types import JobSpec
 from wetware.work.placement import stored_conditions

@@ -53,7 +53,7 @@ async def uses_wasi_http(source: str | bytes) -> bool:
 def check_packages_and_imports(stored: Mapping[str, Sequence[str]]) -> None:
     """Raise `LocalError` for a name with which every run would fail, before it replaces working code."""
     if stored.get("packages") or stored.get("imports"):
-        from wetware.wasm.python.index_wheels import check_requirements
+        from wetware.packages.index_wheels import check_requirements
         from wetware.wasm.python.preloading import encode_imports_file
 
         check_requirements(stored.get("packages") or ())
@@ -64,9 +64,9 @@ async def packages_with_header(source: str, given: Sequence[str], access: Access
     """Return `given` and the other packages in the header of source code, or None if it adds none."""
     if "///" not in source:
         return None
+    from wetware.packages.declared import header_requirements
     from wetware.sandbox.packages import program_with_packages
     from wetware.wasm.python.data_package import package_name_of
-    from wetware.wasm.python.declared import header_requirements
 
     present = {"wetware", *map(package_name_of, given)}  # two versions of one package would conflict
     try:
@@ -94,9 +94,9 @@ def warn_about_packages(what: str, reason: object) -> None:
 
 def _with_packages(path: Path) -> bytes | None:
     """Bundle a program with the packages that it declares. Return None if it declares none."""
+    from wetware.packages.build import build
+    from wetware.packages.declared import read_dependencies
     from wetware.sandbox.packages import script_with_packages
-    from wetware.wasm.python.build import build
-    from wetware.wasm.python.declared import read_dependencies
 
     if path.is_dir():
         needed = read_dependencies(path)

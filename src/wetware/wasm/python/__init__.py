@@ -1,1 +1,1 @@
-"""Python programs: their bundles and packages, and the component that all Python programs run in."""
+"""Python programs: their bundles and wheels, and the component that all Python programs run in."""

@@ -115,7 +115,7 @@ class AdmissionControl:
             grant = self._accounts.grant_of(account)
             check_stored_values(spec)
             if grant.packages is not None and spec.get("packages"):
-                from wetware.wasm.python import index_wheels  # it loads the code that runs pip
+                from wetware.packages import index_wheels  # it loads the code that runs pip
 
                 index_wheels.check_requirements(spec["packages"])
                 index_wheels.check_allowed(spec["packages"], grant.packages)

@@ -28,6 +28,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.packages.findings import Finding, Kind
+from wetware.packages.index_wheels import check_allowed, check_requirements, fetch_index_wheels
 from wetware.sandbox.packages import build_program, cached_program_path, get_or_build_program
 from wetware.services.blobs.core.access import Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -41,8 +43,6 @@ from wetware.wasm.python.data_package import (
     resolve_to_installed_wheels,
     usual_imports,
 )
-from wetware.wasm.python.findings import Finding, Kind
-from wetware.wasm.python.index_wheels import check_allowed, check_requirements, fetch_index_wheels
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
+from wetware.packages.declared import read_dependencies
+from wetware.packages.fetch import fetch, how_to_install
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError, create_archive, read_program_files
 from wetware.wasm.python.compression import mentions_compression
-from wetware.wasm.python.declared import read_dependencies
-from wetware.wasm.python.fetch import fetch, how_to_install
 from wetware.wasm.python.wheels import Wheel, is_library, merge, normalize_package_name, read_wheel
 
 if TYPE_CHECKING:
@@ -105,7 +105,7 @@ def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel])
     """Return whether a program may need the `bz2` and `lzma` modules.
 
     That is the case if the program has native modules, or if its source or file names mention those formats
-    (rules 1 and 2 in `compression.py`).
+    (rules 1 and 2 in `wasm/python/compression.py`).
     """
     sources = (content.decode("latin-1") for name, content in program.items() if name.endswith(".py"))
     native = any(is_library(name, content) for wheel in wheels for name, content in wheel.files.items())

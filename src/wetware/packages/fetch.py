@@ -8,7 +8,7 @@ Invariants:
 2. pip verifies each file against the index's hash, and against hashes in a requirements file.
 3. If directories of wheels are given, no package comes from an index.
 4. Downloads go into the caller's directory; all other files are temporary. If the installed extras have all
-   the packages, their wheels are used in place, and pip is not run (`data_package.py`).
+   the packages, their wheels are used in place, and pip is not run (`wasm/python/data_package.py`).
 5. Each difference from what Linux gets is reported, and so is the package that blocks a request.
 """
 
@@ -33,11 +33,12 @@ from wetware.base.extras import extra_command, is_prebuilt
 from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
 from wetware.errors import BrokenError
+from wetware.packages import guest_pip
+from wetware.packages.findings import Finding, Kind
+from wetware.packages.pip_settings import IGNORED_SETTING_PREFIX
 from wetware.wasm.helper_process import inherited, start_helper
-from wetware.wasm.python import data_package, guest_pip
+from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError
-from wetware.wasm.python.findings import Finding, Kind
-from wetware.wasm.python.pip_settings import IGNORED_SETTING_PREFIX
 from wetware.wasm.python.wheels import (
     NATIVE_CODE_EXPLANATION,
     PYTHON_VERSION,
@@ -49,7 +50,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from concurrent.futures import Future
 
-    from wetware.wasm.python.declared import DeclaredDependencies
+    from wetware.packages.declared import DeclaredDependencies
 
 __all__ = ["Receiver", "Resolution", "fetch", "how_to_install", "pip_variables", "resolve"]
 

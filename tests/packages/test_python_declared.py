@@ -2,9 +2,9 @@
 
 import pytest
 
+from wetware.packages.declared import read_dependencies
+from wetware.packages.poetry import requirements_of
 from wetware.wasm.python.bundle import BundleError
-from wetware.wasm.python.declared import read_dependencies
-from wetware.wasm.python.poetry import requirements_of
 
 
 @pytest.fixture

@@ -20,8 +20,8 @@ from typing import Any, Final
 
 from wetware.base.text import decode_text, parse_toml
 from wetware.errors import LocalError
+from wetware.packages.poetry import requirements_of
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError
-from wetware.wasm.python.poetry import requirements_of
 
 __all__ = [
     "WHEELS_FOLDER",

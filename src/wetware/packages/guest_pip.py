@@ -26,10 +26,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from wetware.base.text import decode_text
-from wetware.wasm.python.pip_settings import restrict_settings
+from wetware.packages.pip_settings import restrict_settings
 
 if TYPE_CHECKING:
-    from wetware.wasm.python.pip_choices import Chooser
+    from wetware.packages.pip_choices import Chooser
 
 INDEX_ONLY_OPTION: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
@@ -64,7 +64,7 @@ GUEST_ENVIRONMENT_MARKERS: Final = {
 
 def run() -> None:
     """Patch pip for guests, and run it with this program's arguments."""
-    from wetware.wasm.python.pip_choices import Chooser
+    from wetware.packages.pip_choices import Chooser
 
     choices = next(word for word in sys.argv if word.startswith(CHOICES_OPTION))
     chooser = Chooser(**json.loads(choices.removeprefix(CHOICES_OPTION)))

@@ -6,9 +6,9 @@ import sys
 import pytest
 from tiny_wheels import make_wheel
 
-from wetware.wasm.python import fetch
+from wetware.packages import fetch
+from wetware.packages.declared import DeclaredDependencies
 from wetware.wasm.python.bundle import BundleError
-from wetware.wasm.python.declared import DeclaredDependencies
 
 pytestmark = pytest.mark.slow
 

@@ -32,15 +32,15 @@ from wetware.base.installation import SOURCE_SUFFIXES, WASI_PLATFORM_TAGS
 from wetware.base.package_extras import EXTRAS
 from wetware.base.unavailable_packages import ALTERNATIVES, DISPENSABLE
 from wetware.base.wrapping import wrap_method
-from wetware.wasm.python.accelerated import (
+from wetware.packages.accelerated import (
     PACKAGES_WITH_PURE_FALLBACK,
     native_files,
     without_native_code,
     works_without_native_code,
 )
+from wetware.packages.download_cache import stamp_of
+from wetware.packages.findings import Finding, Kind
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
-from wetware.wasm.python.download_cache import stamp_of
-from wetware.wasm.python.findings import Finding, Kind
 from wetware.wasm.python.wheels import PYTHON_VERSION, normalize_package_name, write_wheel
 
 if TYPE_CHECKING:

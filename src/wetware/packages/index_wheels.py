@@ -22,13 +22,14 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.installation import SOURCE_SUFFIXES
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_paths import scratch_folder
-from wetware.wasm.python import data_package, guest_pip
+from wetware.packages import guest_pip
+from wetware.packages.declared import DeclaredDependencies, is_index_requirement
+from wetware.packages.download_cache import DownloadCache, stamp_of
+from wetware.packages.fetch import Receiver, Resolution, pip_variables, resolve
+from wetware.packages.findings import Finding, Kind
+from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError
 from wetware.wasm.python.data_package import package_name_of
-from wetware.wasm.python.declared import DeclaredDependencies, is_index_requirement
-from wetware.wasm.python.download_cache import DownloadCache, stamp_of
-from wetware.wasm.python.fetch import Receiver, Resolution, pip_variables, resolve
-from wetware.wasm.python.findings import Finding, Kind
 from wetware.wasm.python.wheels import NativeCodeError, Wheel, read_wheel
 
 if TYPE_CHECKING:
