@@ -245,3 +245,30 @@ async def test_hash_seed_other_than_0_causes_a_warning_outside_the_captured_outp
             snippet = f"import subprocess; print(end=subprocess.getoutput({script!r}))"
             result = await (session.run(snippet) if in_snippet else session.commands.run(script))
             assert (result.ok, result.stdout, result.stderr.count("PYTHONHASHSEED")) == (True, "", warnings)
+
+
+@pytest.mark.slow
+async def test_pgrep_and_pkill_select_processes_but_never_the_session(session):
+    script = """cd $(mktemp -d)
+        printf '#!/usr/bin/env python\\nimport time\\nopen("up", "w")\\ntime.sleep(999)' >server
+        chmod +x server; ./server & server=$!
+        sleep 901 & old=$!
+        sleep 902 & new=$!
+        until [ -e up ] && [ $(pgrep -cxf 'sleep 90.') = 2 ]; do :; done
+        check() { [ "$1" = "$2" ] || echo "line $BASH_LINENO: $1 instead of $2"; }
+        check "$(pgrep -d, -P $$ slee)" $old,$new
+        check "$(pgrep -a -f '^sleep 90[1]')" "$old sleep 901"
+        check "$(pgrep -lni SLEEP) $(pgrep -o -P $$ -u $(whoami) sleep)" "$new sleep $old"
+        check "$(pgrep server) $(pgrep -P $$ python)" "$server $server"
+        check "$(pgrep -x slee; echo $?; pgrep -u nobody sleep; echo $?; pgrep pgrep; echo $?)" $'1\\n1\\n1'
+        for wrong in pgrep 'pgrep a b' 'pgrep (' 'pgrep -9 a' 'pkill -l a' 'pkill --signal X a'; do
+            $wrong 2>error; check $?$(grep -c usage error) 21
+        done
+        pkill -9 -f '^sleep 90[1]'; wait $old; check $? 137
+        check "$(pkill -e sleep -SIGHUP)" "sleep killed (pid $new)"; wait $new; check $? 129
+        pkill python; wait $server; check $? 143
+        pkill python; check $? 1
+        echo done"""
+    await session.files.write("/tmp/check.sh", script)
+    assert (await session.commands.run(["bash", "/tmp/check.sh"])).stdout == "done\n"
+    assert (await session.run("6 * 7")).value == 42

@@ -14,7 +14,8 @@ static const struct {
     {" vi vim nano emacs ", "edit files with `sed -i`, `patch` or a here-document"},
     {" rg ag ack ", "use `grep -rn`"},
     {" fd locate ", "use find"},
-    {" top pgrep pkill killall ", "use `ps -ef` and kill"},
+    {" top ", "use `ps aux`"},
+    {" killall ", "use pkill"},
     {" df free ", "the sandbox's limits decide how much space there is; `du` shows what files use"},
     {" pytest ", "use `python -m pytest`, if the sandbox has that package"},
 };

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "layer.h"
+#include "pgrep.h"
 
 #define MAX_COLUMNS 64
 #define FULL_FORMAT "user=UID,pid,ppid,c,stime,tty=TTY,time,cmd"
@@ -71,6 +72,14 @@ static bool has_number(const char *list, unsigned number) {
     return is_listed(list, word);
 }
 
+const char *command_line_of(struct process_description *process) {
+    static char text[sizeof process->command];
+    for (size_t i = 0; i < process->command_size; i++)
+        text[i] = iscntrl((unsigned char)process->command[i]) ? ' ' : process->command[i];
+    text[process->command_size] = '\0';
+    return text;
+}
+
 // Returns the text of a field, which the next call overwrites.
 static const char *text_of(int field, struct process_description *process) {
     static char text[sizeof process->command];
@@ -102,11 +111,7 @@ static const char *text_of(int field, struct process_description *process) {
         strftime(text, sizeof text, field == LSTART ? "%c" : "%H:%M", localtime(&started));
         return text;
     case COMM: return FORMATTED("%.15s", basename(strdupa(process->command)));
-    default:
-        for (size_t i = 0; i < process->command_size; i++)
-            text[i] = iscntrl((unsigned char)process->command[i]) ? ' ' : process->command[i];
-        text[process->command_size] = '\0';
-        return text;
+    default: return command_line_of(process);
     }
 }
 
@@ -127,6 +132,9 @@ static char *value_of(char *rest, char ***argument) {
 }
 
 int main(int argc, char **argv) {
+    const char *command = basename(strdupa(argv[0]));
+    if (is_listed(" pgrep pkill ", command))
+        return pgrep_main(command, argc, argv);
     const char *format = "pid,tty=TTY,time,comm=CMD";
     bool all = false, with_headings = true;
     for (char **argument = argv + 1; *argument; argument++) {
