@@ -151,6 +151,19 @@ def test_fork_gets_a_hint(python):
     assert python("import os; os.fork()") == "hint: a guest cannot fork: use subprocess or multiprocessing"
 
 
+@pytest.mark.parametrize(
+    ("source", "advice"),
+    [
+        ("import pty; pty.fork()", "no pseudo-terminals: use subprocess with pipes, or pexpect.popen_spawn"),
+        ("import os; os.openpty()", "no pseudo-terminals"),
+        ("import socket; socket.AF_UNIX", "no Unix sockets: use TCP"),
+        ("exec(compile('import socket; socket.AF_UNIX', '/x/gunicorn/sock.py', 'exec'))", "use uvicorn"),
+    ],
+)
+def test_terminal_and_unix_socket_get_a_hint(python, source, advice):
+    assert advice in python(source)
+
+
 def test_signal_mask_gets_a_hint(python):
     assert python("import signal; signal.pthread_sigmask(0, [])") == (
         "hint: a guest cannot block signals or wait for particular ones: use signal.signal and signal.pause"

@@ -225,3 +225,16 @@ for name, content in dict(a=b'\\xff' * 12_000, b=b'\\xff' * 5000, c=b'x' * 9000,
         assert ([*answer["files"]], [*answer["files_base64"]]) == (["c"], ["b"])
         (zeros,) = (await client.read_resource(answer["resources"]["d"]["uri"])).contents
         assert zeros.blob == "A" * 12_000
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shell_commands(), reason="needs the extra `shell`")
+async def test_code_that_misses_the_shells_files_is_told_their_session(node):
+    async with Client(mcp_server.server(node, shell_tool=True)) as client:
+        assert "session" not in await called(client, "import mine")
+        await client.call_tool("run_shell", {"command": "echo x = 7 > mine.py", "session": "work"})
+        assert 'pass session="work"' in (await called(client, "import mine"))["session"]
+        assert 'pass session="work"' in (await called(client, "open('mine.py')", session="other"))["session"]
+        assert "session" not in await called(client, "1 / 0")
+        assert "session" not in await called(client, "import absent", session="work")
+        assert (await called(client, "import mine; mine.x", session="work"))["value"] == "7"

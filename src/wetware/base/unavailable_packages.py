@@ -25,6 +25,7 @@ _GROUPS: Final = {
     "psutil": "time.process_time, tracemalloc or shutil.disk_usage",
     "cryptography pycrypto pycryptodome": "hashlib, hmac or secrets (which have no ciphers)",
     "grpcio": "HTTP (urllib.request)",
+    "greenlet": "asyncio or threading (SQLAlchemy's asyncio works here without it)",
     "orjson": "json",
     "ruff": "black and flake8",
     "uv": "pip and venv",

@@ -103,6 +103,11 @@ class AccountWorkspace:
         granted = describe_sandbox(self._spec(for_shell=for_shell))
         return f"Sessions are saved, and end after {SESSION_HOURS} hours without a call.\n\n{granted}"
 
+    @property
+    def shell_session(self) -> str | None:
+        """See `Workspace.shell_session`. The gateway remembers nothing of earlier requests."""
+        return None if self._granted["shell"] else ""
+
     async def _session(self, name: str) -> tuple[RelayedSandbox, SandboxInfo, str]:
         """Return a session's sandbox, and a notice if it is new: an expired one leaves no trace."""
         check_key("session", name)

@@ -116,7 +116,7 @@ class _Sessions:
                 stack.push_async_callback(self._open.popitem()[1].close)
 
 
-@dataclass(frozen=True)
+@dataclass
 class _LocalWorkspace:
     node: Node | RemoteNode
     spec: SessionSpec
@@ -124,6 +124,7 @@ class _LocalWorkspace:
     python_description: str
     shell_description: str
     resources: Resources = field(default_factory=Resources)
+    shell_session: str = ""
 
     def describe(self, *, for_shell: bool) -> str:
         return self.shell_description if for_shell else self.python_description
@@ -136,6 +137,7 @@ class _LocalWorkspace:
         return await run_single_step(self.node, source, self.spec, stdin=stdin, files=files)
 
     async def run_shell(self, session: str, command: str, stdin: str, cwd: str) -> Step:
+        self.shell_session = session
         return await self.sessions.step(session, lambda it: it.run_command(command, stdin=stdin, cwd=cwd))
 
 

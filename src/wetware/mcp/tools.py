@@ -7,8 +7,11 @@ from __future__ import annotations
 
 import base64
 import inspect
+import json
 import os
+import re
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
 from mcp.server.mcpserver import MCPServer
@@ -34,6 +37,8 @@ __all__ = ["ToolServer", "Workspace"]
 
 _MAX_REPORTED_ARGUMENTS: Final = 10
 _MAX_NAME_LENGTH: Final = 40
+_SHELL_SESSION: Final = "default"
+_MISSING_PATTERN: Final = re.compile(r"^(ModuleNotFoundError|FileNotFoundError): ", re.MULTILINE)
 _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 
 Args:
@@ -71,6 +76,10 @@ class Workspace(Protocol):
     def describe(self, *, for_shell: bool) -> str:
         """Tell a model how long sessions last, and what code or commands can use; empty to hide the tool."""
 
+    @property
+    def shell_session(self) -> str | None:
+        """The session of the latest `run_shell`; "" if there was none, and None if that is unknown."""
+
     async def run_python(
         self, session: str, source: str, stdin: str, files: Mapping[str, str | bytes]
     ) -> Step:
@@ -100,13 +109,15 @@ class ToolServer(MCPServer[None]):
             with _reported_as(ToolError):
                 uploads = _uploads(files or {}, files_base64 or {})
                 step = await workspace().run_python(session, source, stdin, uploads)
+            if shell_tool:
+                step = _with_session_hint(step, session, workspace().shell_session)
             return await response(step, workspace().resources)
 
         async def run_shell(
-            command: str, session: str = "default", stdin: str = "", cwd: str = "/"
+            command: str, session: str = _SHELL_SESSION, stdin: str = "", cwd: str = "/"
         ) -> Annotated[CallToolResult, dict[str, object]]:
             with _reported_as(ToolError):
-                step = await workspace().run_shell(session or "default", command, stdin, cwd)
+                step = await workspace().run_shell(session or _SHELL_SESSION, command, stdin, cwd)
             return await response(step, workspace().resources)
 
         self._parameters = {
@@ -170,6 +181,19 @@ def _reported_as(kind: type[Exception]) -> Iterator[None]:
         yield
     except WetwareError as error:  # `mcp` hides other exceptions' messages from the model
         raise kind(join_texts(str(error))) from error
+
+
+def _with_session_hint(step: Step, session: str, shell_session: str | None) -> Step:
+    """Name the session of `run_shell` if code in another one has missed a module or a file."""
+    other = _SHELL_SESSION if shell_session is None else shell_session
+    if step.result.ok or other in ("", session) or not _MISSING_PATTERN.search(step.result.stderr):
+        return step
+    name = json.dumps(other, ensure_ascii=False)
+    hint = (
+        f"This code did not run in the session {name}. To use what `run_shell` has written or installed "
+        f"there, pass session={name}."
+    )
+    return replace(step, notice=f"{step.notice} {hint}".strip())
 
 
 def _uploads(texts: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, str | bytes]:

@@ -39,6 +39,8 @@ _FORK_CALLS = re.compile(r"module 'os' has no attribute '(fork|forkpty|spawn\w*)
 _SIGNAL_MASK_CALLS = re.compile(
     r"module 'signal' has no attribute '(pthread_sigmask|sigpending|sig\w*wait\w*)'"
 )
+_NO_TERMINAL_ERRORS = ("out of pty devices", "module 'os' has no attribute 'openpty'")
+_GUNICORN_PATTERN = re.compile(r"(^|/)gunicorn/")
 _THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
@@ -507,6 +509,22 @@ def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None
     return "a guest cannot fork: use subprocess or multiprocessing" if forks else None
 
 
+def _terminal_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    if not isinstance(error, OSError | AttributeError) or str(error) not in _NO_TERMINAL_ERRORS:
+        return None
+    return "a guest has no pseudo-terminals: use subprocess with pipes, or pexpect.popen_spawn.PopenSpawn"
+
+
+def _unix_socket_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    if not isinstance(error, AttributeError) or str(error) != "module 'socket' has no attribute 'AF_UNIX'":
+        return None
+    if _traceback_includes(error, _GUNICORN_PATTERN):
+        return (
+            "gunicorn needs fork and Unix sockets, which a guest lacks: use uvicorn, `flask run` or wsgiref"
+        )
+    return "a guest has no Unix sockets: use TCP on 127.0.0.1"
+
+
 def _input_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, EOFError) and "EOF when reading a line" in str(error)
     return _hint_for_audience(_INPUT_HINTS, files) if missing and (not files or _reader[1]) else None
@@ -640,6 +658,8 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _missing_module_hint,
     _thread_hint,
     _subprocess_hint,
+    _terminal_hint,
+    _unix_socket_hint,
     _signal_hint,
     _word_size_hint,
     _nesting_hint,
