@@ -17,6 +17,7 @@ from wetware.agents.async_session import AsyncSession
 from wetware.errors import LimitError
 from wetware.host import subprocesses
 from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.posix.slow_starts import NOTICE
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
@@ -54,7 +55,7 @@ async def unpack(session, module, site=SITE):
 
 async def python(session, code=USE, command="python", **options):
     result = await session.commands.run([command, "-c", code], merge_stderr=True, timeout=900, **options)
-    return result.stdout
+    return result.stdout.replace(f"{NOTICE}\n", "")  # it appears only if linking is slow
 
 
 @MODES

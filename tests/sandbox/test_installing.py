@@ -253,7 +253,7 @@ async def test_waiting_downloads_hold_no_thread(monkeypatch):
 
     monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
     downloads = asyncio.gather(*(Installer(["tree"]).fetch(["tree"], []) for _ in range(10)))
-    await until(lambda: len(threads) == 2)
+    await until(lambda: len(threads) == 2 and len(installer._downloads._waiting) == 8)
     done.set()
     assert all(await downloads)
     assert len(threads) == 2

@@ -14,12 +14,14 @@ from types import SimpleNamespace
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from memory_cluster import until
 from test_real_pip import needs_shell, sh
 from tiny_wheels import make_wheel
 
 from wetware.errors import LocalError
 from wetware.packages import download_cache
 from wetware.packages.accelerated import works_without_native_code
+from wetware.packages.fetch import Receiver
 from wetware.packages.index_wheels import fetch_index_wheels
 from wetware.packages.pip_choices import MAX_OLDER_RELEASES
 from wetware.sandbox import installer
@@ -41,13 +43,15 @@ BACK_END = '[build-system]\nrequires = ["flit_core"]\nbuild-backend = "flit_core
 @pytest.fixture
 def index(tmp_path, monkeypatch):
     """Serve a folder like PyPI: with hashes, and with each wheel's metadata as a file of its own."""
-    folder, requests = tmp_path / "index", []
+    folder, requests, gates = tmp_path / "index", [], {}
     folder.mkdir()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             requests.append(self.path[1:])
             name = self.path.strip("/")
+            if name in gates:
+                gates[name].wait()
             if self.path.endswith("/"):
                 content = "".join(map(link_to, folder.glob(f"{name.replace('-', '_')}-*"))).encode()
             elif name.endswith(".metadata"):
@@ -92,7 +96,9 @@ def index(tmp_path, monkeypatch):
         monkeypatch.setattr(data_package, "installed_folders", lambda kind: extras.get(kind) or folders(kind))
         wheel("cipher", files={"cipher.abi3.so": ELF}, tag=LINUX)
         source("cipher", "1")
-        yield SimpleNamespace(folder=folder, wheel=wheel, source=source, requests=requests)
+        yield SimpleNamespace(folder=folder, wheel=wheel, source=source, requests=requests, gates=gates)
+        for gate in gates.values():
+            gate.set()
         server.shutdown()
 
 
@@ -231,6 +237,93 @@ async def test_search_for_an_older_release_is_bounded(index):
     )
 
 
+def with_field(field):
+    """Return `requires` for a wheel that needs nothing, and has another field in its metadata."""
+    return [f'unused; python_version < "3"\n{field}']
+
+
+@pytest.mark.slow
+async def test_retreat_keeps_the_requested_extras_and_a_declared_python_but_only_for_pip(index):
+    modern, fast = with_field("Requires-Python: >=3.8"), with_field("Provides-Extra: fast")
+    needs_cipher = ['cipher; extra == "fast"', *fast]
+    for name, releases in {
+        "login": [[], [], ["cipher", *modern]],
+        "client": [[], modern, ["cipher", *modern]],
+        "hasher": [[], [], needs_cipher],
+        "signer": [[], fast, needs_cipher],
+    }.items():
+        for version, requires in enumerate(releases, 1):
+            index.wheel(name, str(version), requires=requires)
+    index.wheel("app", requires=["login"])
+    index.wheel("stale", "1")
+    index.wheel("stale", "2", {"stale.so": ELF}, modern, tag=LINUX)
+
+    # The same account and cache: a program's resolution must not serve pip.
+    receiver = Receiver(prefers_pure=True, sources=True)
+    (granted,) = await asyncio.to_thread(fetch_index_wheels, ["login"], receiver=receiver, cache_for="")
+    assert granted.version == "2"
+    for requested, start in [
+        ("login", "login 3 needs cipher, which has native code"),
+        ("app", "app 1 needs login 3, which needs cipher"),
+        ("hasher[fast]", "hasher 3 needs cipher"),
+        ("stale", "stale has native code"),
+    ]:
+        files, [found] = await deliver(requested)
+        assert (files, found["message"][: len(start)], found["usable"]) == ({}, start, "")
+    assert not [each for each in index.requests if each.startswith(("login-1", "hasher-1"))]
+    files, _ = await deliver("client[unknown]", "signer[fast]", "login<3", "stale==1", "hasher")
+    expected = "client-2", "hasher-3", "login-2", "signer-2", "stale-1"
+    assert files.keys() == {f"{each}-py3-none-any.whl" for each in expected}
+
+
+@pytest.mark.slow
+async def test_first_obstacle_is_reported_while_the_search_continues(index):
+    index.wheel("client", "2", requires=["cipher"])
+    index.wheel("client", "1", requires=["leaf"])
+    index.wheel("leaf")
+    index.gates["leaf"] = threading.Event()
+    host, request = Installer(["*"]), (["client"], [], [], ["wheels", "progress"])
+    early = await host.deliver(*request)
+    assert early["is_pending"]
+    assert early["findings"][0]["message"].startswith("client 2 needs cipher, which has native code")
+    index.gates["leaf"].set()
+    assert (await host.deliver(*request))["size"]
+    assert index.requests.count("client/") == 1
+
+
+@pytest.mark.slow
+async def test_advice_on_versions_concerns_what_the_user_has_pinned(index):
+    index.wheel("core", "1", {"core.so": ELF}, tag=LINUX)
+    index.wheel("core", "2")
+    index.wheel("model", "1", requires=["core==1"])
+    index.wheel("model", "2", requires=["core==2"])
+    index.wheel("app", requires=["model"])
+    index.wheel("relic", requires=["core==1"])
+    remove = "remove the pin on model, so that pip can choose a release that runs here"
+    for requested, constraints, advice in [
+        ("model==1", [], remove),
+        ("app", ["model<2"], remove),
+        ("relic", [], ""),
+        ("core==1", [], "the newest version of core with a wheel for this sandbox is 2"),
+    ]:
+        answer = await Installer(["*"]).deliver([requested], constraints, [], ["wheels"])
+        assert answer["findings"][0]["message"].partition("; ")[2] == advice
+
+
+@pytest.mark.slow
+async def test_cached_request_does_not_wait_for_other_downloads(index):
+    for name in ("quick", "slow"):
+        index.wheel(name)
+    assert (await deliver("quick", account="ada"))[0]
+    index.gates["slow"] = threading.Event()
+    slow = asyncio.gather(*(deliver("slow", account=name) for name in ("ada", "bob")))
+    await until(lambda: index.requests.count("slow/") == 2)  # they have all threads, and the account's turn
+    assert (await deliver("quick", account="ada"))[0]
+    assert not slow.done()
+    index.gates["slow"].set()
+    assert all(files for files, _ in await slow)
+
+
 @pytest.mark.slow
 async def test_receiver_gets_nothing_that_it_cannot_use(index):
     index.wheel("fast", files={"fast.abi3.so": LIBRARY}, tag=EMSCRIPTEN)
@@ -308,6 +401,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
         said = await sh(python, "pip install -q client oldie && python -c 'import oldie, yaml'")
         assert sorted(said.splitlines()) == [
             "WARNING: client 1 is used instead of 2, which needs cipher, and that has native code",
+            "WARNING: client 2 needs cipher, which has native code; trying other versions",
             "WARNING: pyyaml is used without its native code, which only makes it faster",
             "WARNING: uvicorn 1 needs uvloop, which is left out: it is optional, and needs native code",
             "built",
@@ -319,6 +413,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
         assert "DO NOT MATCH" in await sh(python, pin("0" * 64), ok=False)
         said = await sh(python, f"{pin(digest)} && pip check && ls /usr/local/lib/*/site-packages")
         assert "fast.cpython-314-wasm32-wasi.so" in said
+        assert "fast is being compiled" in await sh(python, "pip install --force-reinstall --no-deps fast")
         assert "can use fast at once, but snippets only after the snippet `%restart`" in said
 
 

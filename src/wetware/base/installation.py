@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from pathlib import Path
-from typing import Final, TypedDict
+from typing import Final, NotRequired, TypedDict
 
 __all__ = [
     "ANY_PACKAGE",
@@ -59,10 +59,14 @@ class FindingRecord(TypedDict):
 
 
 class Delivery(TypedDict):
-    """The installer's answer. If `size` is 0, `findings` say why; otherwise, what differs from Linux."""
+    """The installer's answer. If `size` is 0, `findings` say why; otherwise, what differs from Linux.
+
+    With `is_pending`, the host is still resolving, and `findings` say why that takes long.
+    """
 
     size: int
     findings: list[FindingRecord]
+    is_pending: NotRequired[bool]
 
 
 def real_pip_folder() -> Path | None:

@@ -41,7 +41,7 @@ from wetware.guest.requirements import marker_holds, version_matches
 from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator
+    from collections.abc import Callable, Container, Iterable, Iterator
 
     from wetware.base.installation import Delivery, FindingRecord
 
@@ -307,9 +307,10 @@ def _add(
 ) -> list[str]:
     """Download and unpack packages, or change nothing. The `renewed` ones must keep their version."""
     omitted = [name for name in present if name not in renewed]
-    archive, notes = download(Request([*wanted], [], omitted, ["alone"] * alone))
+    options = ["compile", *["alone"] * alone]
+    archive, notes = download(Request([*wanted], [], omitted, options), _warn)
     if alone and (dependencies := _packages_in(archive).keys() - wanted.values()):
-        archive, notes = download(Request([*wanted], [], [*omitted, *dependencies], ["alone"]))
+        archive, notes = download(Request([*wanted], [], [*omitted, *dependencies], options), _warn)
     sent = _packages_in(archive)
     if not sent:  # the operator's entry has a condition that does not hold here
         raise LocalError(f"the host sent nothing for {', '.join(wanted)}. {_HOW_TO_GRANT}")
@@ -325,8 +326,16 @@ def _add(
     for name, package in _present().items():
         if name in sent:
             _add_commands(package)
-    warnings = [f"WARNING: {each['message']}" for each in notes if subject_of(each) in sent]
-    return [*warnings, f"Successfully installed {' '.join(names)}"]
+    lines = [
+        "WARNING: " * (each["kind"] != "compiling") + each["message"]
+        for each in notes
+        if subject_of(each) in sent
+    ]
+    return [*lines, f"Successfully installed {' '.join(names)}"]
+
+
+def _warn(message: str) -> None:
+    print(f"WARNING: {message}", file=sys.stderr, flush=True)  # noqa: T201 - the other lines come at the end
 
 
 def _packages_in(archive: io.BytesIO) -> dict[str, metadata.Distribution]:
@@ -397,12 +406,16 @@ def subject_of(finding: FindingRecord) -> str:
     return next((each.partition(" ")[0] for each in finding["required_by"]), finding["package"])
 
 
-def download(request: Request) -> tuple[io.BytesIO, list[FindingRecord]]:
-    """Return the host's archive, and how its packages differ from those on Linux. Raises `LocalError`."""
+def download(request: Request, warn: Callable[[str], object]) -> tuple[io.BytesIO, list[FindingRecord]]:
+    """Return the host's archive, and how its packages differ from those on Linux. Raises `LocalError`.
+
+    `warn` is called meanwhile if the host has to search older releases.
+    """
+    request = request._replace(options=[*request.options, "progress"])
     with _installer_turn():
         loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
         abandoned = threading.Event()
-        work = _receive(request, abandoned)
+        work = _receive(request, warn, abandoned)
         if loop is None or not loop.is_running():
             return asyncio.run(work)
         # This call blocks the event loop, so only another thread can reach the host (`relay.py`).
@@ -415,12 +428,17 @@ def download(request: Request) -> tuple[io.BytesIO, list[FindingRecord]]:
         return outcome.result()
 
 
-async def _receive(request: Request, abandoned: threading.Event) -> tuple[io.BytesIO, list[FindingRecord]]:
+async def _receive(
+    request: Request, warn: Callable[[str], object], abandoned: threading.Event
+) -> tuple[io.BytesIO, list[FindingRecord]]:
     from wetware.guest.session import NotGrantedError, granted
 
     archive = io.BytesIO()
     try:
         delivery = await _deliver(request)
+        while delivery.get("is_pending") and not abandoned.is_set():
+            warn(delivery["findings"][0]["message"])
+            delivery = await _deliver(request)
     except WetwareError as error:  # a subprocess without an installer has no connection either
         if not isinstance(error, NotGrantedError) and not host.IN_SUBPROCESS:
             raise

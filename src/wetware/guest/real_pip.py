@@ -145,6 +145,7 @@ class _HostIndex:
         self._folder = folder
         self._resolutions: list[_Resolution] = []
         self._notes: dict[str, list[FindingRecord]] = {}
+        self._warn_once = functools.cache(partial(logging.getLogger("pip").warning, "%s"))
         self.options: dict[str, object] = {}
         self.older_wheels: dict[str, str] = {}
 
@@ -164,8 +165,8 @@ class _HostIndex:
         requested = [_name_of(each.req) for each in roots if each.req and not each.constraint]
         for name in dict.fromkeys([*requested, *chosen.requirements]):
             for note in self._notes.pop(name, ()):
-                is_routine = note["kind"] == "precompiled" and not (
-                    note["required_by"] or self.options.get("upgrade")
+                is_routine = note["kind"] == "compiling" or (
+                    note["kind"] == "precompiled" and not (note["required_by"] or self.options.get("upgrade"))
                 )
                 logging.getLogger("pip").log(
                     logging.INFO if is_routine else logging.WARNING, "%s", note["message"]
@@ -321,11 +322,13 @@ class _HostIndex:
             "pre": self.options.get("pre"),
             "refresh": self.options.get("upgrade"),
             "alone": resolution.is_alone,
+            "compile": "target_dir" in self.options and not self.options.get("dry_run"),  # `pip install`
         }
         present = [f"{name}=={each.raw_version}" for name, each in installed.items()]
         chosen = [name for name, value in options.items() if value]
         content, notes = pip_command.download(
-            pip_command.Request(requested, resolution.constraints, present, chosen)
+            pip_command.Request(requested, resolution.constraints, present, chosen),
+            self._warn_once,
         )
         resolution.asked.append(requested)
         with zipfile.ZipFile(content) as archive:

@@ -19,23 +19,33 @@ from typing import TYPE_CHECKING
 
 from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import WetwareError
+from wetware.host.subprocesses import SandboxLinker
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.turns import on_behalf_of
-from wetware.wasm.python.installed_modules import saved_modules, saved_package_names
+from wetware.wasm.python.installed_modules import check_sizes, saved_modules, saved_package_names
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator
+    from collections.abc import Hashable, Iterator, Mapping
 
+    from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.program import Program
 
-__all__ = ["prepare_worker", "with_saved_modules"]
+__all__ = ["compile_ahead", "prepare_worker", "with_saved_modules"]
 
 _log = logging.getLogger(__name__)
+
+
+async def compile_ahead(root: Process, modules: Mapping[str, bytes]) -> None:
+    """Fill the cache for modules that a sandbox is about to install, as its first command would."""
+    with contextlib.suppress(WetwareError, OSError):  # their first use tries again, and reports the error
+        check_sizes([*map(len, modules.values())], root.fiber.limits.module_size)
+        if (loader := root.executor.loader) is not None:
+            await SandboxLinker(root, loader).link(modules)
 
 
 async def with_saved_modules(

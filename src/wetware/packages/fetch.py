@@ -34,7 +34,7 @@ from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.private_paths import scratch_folder
 from wetware.errors import BrokenError
 from wetware.packages import guest_pip
-from wetware.packages.findings import Finding, Kind
+from wetware.packages.findings import OBSTACLE_PREFIX, Finding, Kind
 from wetware.packages.pip_settings import IGNORED_SETTING_PREFIX
 from wetware.wasm.helper_process import inherited, start_helper
 from wetware.wasm.python import data_package
@@ -52,7 +52,15 @@ if TYPE_CHECKING:
 
     from wetware.packages.declared import DeclaredDependencies
 
-__all__ = ["Receiver", "Resolution", "fetch", "how_to_install", "pip_variables", "resolve"]
+__all__ = [
+    "Receiver",
+    "Resolution",
+    "fetch",
+    "how_to_install",
+    "pip_variables",
+    "resolve",
+    "resolve_to_extras",
+]
 
 _PIP_TARGET_ARGUMENTS: Final = [
     *("--python-version", PYTHON_VERSION, "--implementation", "cp"),
@@ -83,11 +91,14 @@ class Receiver:
         prefers_pure: Whether a pure-Python wheel beats a WebAssembly wheel of the same version.
         webassembly: Whether it can link native modules. If not, optional ones are removed.
         sources: Whether it can build source archives.
+        interactive: Whether a user or an agent has run pip, and can react to an error. A retreat to older
+            releases is then bounded (`retreats.py`), and its cause is reported at once.
     """
 
     prefers_pure: bool = False
     webassembly: bool = True
     sources: bool = False
+    interactive: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,17 +158,21 @@ def resolve(
     links: Sequence[Path] = (),
     constraints: Sequence[str] = (),
     say: Callable[[str], object] = lambda _line: None,
+    on_obstacle: Callable[[Finding], object] = lambda _finding: None,
     cache: Path | None = None,
     stop: Future[None] | None = None,
 ) -> Resolution:
     """Like `fetch`, but return a failure. `cache` keeps downloads, and pip is killed when `stop` is done."""
+
+    def on_line(line: str) -> None:
+        if line.startswith(OBSTACLE_PREFIX):
+            on_obstacle(Finding.of(line.removeprefix(OBSTACLE_PREFIX)))
+        else:
+            say(line)
+
+    if not links and (found := resolve_to_extras(needed.requirements, receiver, constraints)):
+        return found
     installed = {} if links else data_package.wheels()
-    if installed and (files := data_package.resolve_to_installed_wheels(needed.requirements)):
-        constrained = {installed.get(data_package.package_name_of(each)) for each in constraints}
-        # `pip install` should get the newest release of a pure-Python package, which only the index knows.
-        is_preferred = not receiver.prefers_pure or any(map(data_package.is_native_wheel, files))
-        if is_preferred and constrained.isdisjoint(files):
-            return Resolution(files)
     wanted = list(needed.requirements)
     if needed.source is not None and not wanted:
         wanted = ["--requirement", str(needed.source.resolve())]
@@ -178,13 +193,14 @@ def resolve(
                 "webassembly": receiver.webassembly,
                 "precompiled": precompiled,
                 "cache": str(cache or ""),
+                "interactive": receiver.interactive,
             }
             options = [
                 *("--constraint", str(pins), guest_pip.CHOICES_OPTION + json.dumps(choices)),
                 # A package in the index with the name of the compression modules would not be ours.
                 guest_pip.LOCAL_PROJECTS_OPTION + ",".join([COMPRESSION, *precompiled]),
             ]
-            code, said = _pip([*command, *options, *wanted], needed, say, stop)
+            code, said = _pip([*command, *options, *wanted], needed, on_line, stop)
             try:
                 report = json.loads(report_file.read_bytes())
             except (OSError, ValueError):  # pip has not started, or was killed
@@ -204,6 +220,20 @@ def resolve(
         error = BrokenError(f"{problem}, or put the wheels into a folder wheels/ beside the program")
         return Resolution([], [Finding(Kind.INDEX, detail=problem)], error)
     return Resolution([], blockers, _error_for_pip_failure(said, links, blockers))
+
+
+def resolve_to_extras(
+    requirements: Sequence[str], receiver: Receiver, constraints: Sequence[str]
+) -> Resolution | None:
+    """Return the wheels of the installed extras if they meet the requirements, so that pip need not run."""
+    installed = data_package.wheels()
+    if installed and (files := data_package.resolve_to_installed_wheels(requirements)):
+        constrained = {installed.get(data_package.package_name_of(each)) for each in constraints}
+        # `pip install` should get the newest release of a pure-Python package, which only the index knows.
+        is_preferred = not receiver.prefers_pure or any(map(data_package.is_native_wheel, files))
+        if is_preferred and constrained.isdisjoint(files):
+            return Resolution(files)
+    return None
 
 
 def pip_variables(more: Sequence[str] = ()) -> dict[str, str]:

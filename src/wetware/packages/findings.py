@@ -15,7 +15,10 @@ from wetware.base.package_extras import EXTRAS
 from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.wasm.python.wheels import PYTHON_VERSION
 
-__all__ = ["Finding", "Kind"]
+__all__ = ["OBSTACLE_PREFIX", "Finding", "Kind"]
+
+OBSTACLE_PREFIX: Final = "obstacle: "
+"""The start of a line of pip's output with the encoded finding that makes it try older releases."""
 
 
 class Kind(StrEnum):
@@ -32,6 +35,7 @@ class Kind(StrEnum):
     NATIVE_REMOVED = "native-removed"
     LEFT_OUT = "left-out"
     BUILT = "built"  # `usable` is the version to try if that fails
+    COMPILING = "compiling"
     # For the following kinds, `detail` is the whole sentence.
     NOT_INSTALLABLE = "not-installable"
     UNLINKABLE = "unlinkable"
@@ -51,6 +55,7 @@ _PREDICATES: Final = {
     Kind.ACCELERATOR_REMOVED: "is used without its native code, which only makes it faster",
     Kind.NATIVE_REMOVED: "is used without its native code, which it treats as optional",
     Kind.LEFT_OUT: "is left out: it is optional, and needs native code",
+    Kind.COMPILING: "is being compiled, unless this node has done that before; its first use waits for that",
 }
 
 
@@ -98,6 +103,11 @@ class Finding:
         """Whether this describes a package that is delivered."""
         notes = Kind.ACCELERATOR_REMOVED, Kind.NATIVE_REMOVED, Kind.LEFT_OUT, Kind.BUILT
         return bool(self.chosen) or self.kind in notes
+
+    @property
+    def starts_retreat(self) -> bool:
+        """Whether this dead end makes pip search a package's older releases, which can take a minute."""
+        return self.kind in {Kind.NATIVE, Kind.SOURCE} and bool(self.required_by)
 
     @property
     def extra(self) -> str:

@@ -16,6 +16,7 @@ import hashlib
 import json
 import time
 from dataclasses import astuple
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -25,7 +26,7 @@ from wetware.base.private_paths import scratch_folder
 from wetware.packages import guest_pip
 from wetware.packages.declared import DeclaredDependencies, is_index_requirement
 from wetware.packages.download_cache import DownloadCache, stamp_of
-from wetware.packages.fetch import Receiver, Resolution, pip_variables, resolve
+from wetware.packages.fetch import Receiver, Resolution, pip_variables, resolve, resolve_to_extras
 from wetware.packages.findings import Finding, Kind
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, BundleError
@@ -36,13 +37,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Sequence
     from concurrent.futures import Future
 
-__all__ = ["check_allowed", "check_requirements", "fetch_index_wheels"]
+__all__ = [
+    "NotCachedError",
+    "cached_index_wheels",
+    "check_allowed",
+    "check_requirements",
+    "fetch_index_wheels",
+]
 
 MAX_REQUIREMENTS: Final = 500
 MAX_REQUIREMENT_LENGTH: Final = 500
 MAX_FETCH_SECONDS: Final = 600.0
 MAX_PIP_MEMORY_BYTES: Final = 1 << 30
 _PROGRAM: Final = Receiver()
+
+
+class NotCachedError(Exception):
+    """Only pip could answer a request. It is not a `WetwareError`, because it is not a refusal."""
 
 
 def check_requirements(requirements: Sequence[str]) -> None:
@@ -71,8 +82,10 @@ def fetch_index_wheels(
     allowed: Collection[str] | None = None,
     max_bytes: int = MAX_BUNDLE_BYTES,
     note: Callable[[Finding], object] = lambda _finding: None,
+    on_obstacle: Callable[[Finding], object] = lambda _finding: None,
     cache_for: str | None = None,
     refresh: bool = False,
+    only_cached: bool = False,
     stop: Future[None] | None = None,
 ) -> list[Wheel]:
     """Return the unpacked wheels of packages and their dependencies. This blocks.
@@ -86,8 +99,10 @@ def fetch_index_wheels(
         allowed: The normalized names of the packages that may be used, including dependencies; None for all.
         max_bytes: The maximum size of the downloads.
         note: Called with each difference from Linux, or with the reasons for the error that follows.
+        on_obstacle: Called, for an interactive receiver, as soon as pip starts to try older releases.
         cache_for: The account whose cache is used, if any.
         refresh: Whether to ask the index even if the cache has a recent answer.
+        only_cached: Whether to raise `NotCachedError` instead of running pip.
         stop: When this is done, the download ends with an error.
 
     Raises:
@@ -114,12 +129,24 @@ def fetch_index_wheels(
     with scratch_folder() as empty, scratch_folder() as downloads:
         if cache is not None and not refresh and (cached := cache.load(request, Path(downloads))):
             found = Resolution(cached[0], [Finding.of(each) for each in cached[1]])
+        elif only_cached:
+            if (in_extras := resolve_to_extras(requirements, receiver, constraints)) is None:
+                raise NotCachedError
+            found = in_extras
         else:
             # In any other working directory, pip might find a file with a requirement's name.
             needed = DeclaredDependencies(None, Path(empty), tuple(requirements), (), (), tuple(options))
             folder = None if cache is None else cache.folder
             (into := Path(downloads, "chosen")).mkdir()
-            found = resolve(needed, into, receiver, constraints=constraints, cache=folder, stop=stop)
+            found = resolve(
+                needed,
+                into,
+                receiver,
+                constraints=constraints,
+                on_obstacle=on_obstacle,
+                cache=folder,
+                stop=stop,
+            )
             if cache is not None:
                 if found.stamps:  # pip has run, and succeeded
                     cache.store(
@@ -134,6 +161,10 @@ def fetch_index_wheels(
     for each in found.findings:
         note(each)
     return wheels
+
+
+cached_index_wheels: Final = partial(fetch_index_wheels, only_cached=True)
+"""Like `fetch_index_wheels`, for a request that needs neither pip nor the index."""
 
 
 def _read(

@@ -7,7 +7,8 @@ This runs in pip's process (`guest_pip.py`). Invariants:
 2. A source archive is never opened: pip sees an empty wheel in its place. It is an option only if it is newer
    than every matching wheel, and if its package has no native code.
 3. Of a package that is known not to work, no older release is taken: that would install, and then fail.
-4. On its way back from a release that needs native code, pip tries a bounded number of older ones.
+4. On its way back from a release that needs native code, pip tries a bounded number of older ones. For a
+   sandbox's pip, it also stops before the ancient ones (`retreats.py`).
 5. Only a file that pip has verified enters the cache, under the hash that the index gave for it.
 """
 # ruff: noqa: SLF001 - pip has no public interface
@@ -39,7 +40,8 @@ from wetware.packages.accelerated import (
     works_without_native_code,
 )
 from wetware.packages.download_cache import stamp_of
-from wetware.packages.findings import Finding, Kind
+from wetware.packages.findings import OBSTACLE_PREFIX, Finding, Kind
+from wetware.packages.retreats import RetreatBound
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.wheels import PYTHON_VERSION, normalize_package_name, write_wheel
 
@@ -112,6 +114,7 @@ class _Project:
         is_hopeless: Whether its Linux wheels need their native code.
         newest_wheel: The newest version with a wheel, among those that pip was looking for.
         passed_over: Why each version was not taken that pip has considered.
+        bound: Where a retreat to its older releases ends.
     """
 
     is_listed: bool = False
@@ -119,6 +122,7 @@ class _Project:
     is_hopeless: bool = False
     newest_wheel: str = ""
     passed_over: dict[Version, Kind] = field(default_factory=dict)
+    bound: RetreatBound = field(default_factory=RetreatBound)
 
 
 class Chooser:
@@ -130,11 +134,20 @@ class Chooser:
         webassembly: Whether the receiver can link native modules. If not, optional ones are removed.
         precompiled: The version of each package that is pinned to the wheel of an installed extra.
         cache: A directory of earlier downloads, or "".
+        interactive: See `Receiver`.
     """
 
     def __init__(
-        self, report: str, *, sources: bool, webassembly: bool, precompiled: dict[str, str], cache: str
+        self,
+        report: str,
+        *,
+        sources: bool,
+        webassembly: bool,
+        precompiled: dict[str, str],
+        cache: str,
+        interactive: bool,
     ) -> None:
+        self._is_interactive = interactive
         self._report, self._cache = Path(report), cache
         self._allows_sources, self._allows_webassembly, self._precompiled = sources, webassembly, precompiled
         self._projects = defaultdict[str, _Project](_Project)
@@ -294,6 +307,10 @@ class Chooser:
         if name is None or version is None:  # a requirement has named this file
             return original(link, extras, template, name, version)
         project = self._projects[name]
+        is_retreat = self._is_interactive and self._is_retreat(name, version, template.specifier)
+        if is_retreat and project.bound.excludes(version, extras):
+            return None
+        project.bound.declares_python |= bool(link.requires_python)
         reason = None if _is_portable(link.filename) else self._reason_against(link, name, template, factory)
         if reason is None:
             if name not in self._announced:
@@ -304,11 +321,26 @@ class Chooser:
                 self._replacements[link] = local = self._local_link(link, name, version)
                 self._replaced[local] = link
             candidate = original(self._replacements[link], extras, template, name, version)
-            if candidate is None or not is_new or self._is_usable(link, candidate, factory.preparer):
-                return candidate
+            if candidate is None:
+                return None
+            if link.is_wheel:  # pip does not see the metadata of a source archive
+                note = project.bound.note_older if is_retreat else project.bound.note_newest
+                note(getattr(candidate, "base", candidate).dist, extras)
+            if not is_new or self._is_usable(link, candidate, factory.preparer):
+                return None if is_retreat and project.bound.excludes(version, extras) else candidate
             project.is_hopeless, reason = True, Kind.NATIVE
         project.passed_over.setdefault(version, reason)
         return None
+
+    def _is_retreat(self, name: str, version: Version, wanted: SpecifierSet) -> bool:
+        """Return whether a newer release would meet a requirement, if only it could run in a sandbox."""
+        from pip._vendor.packaging.version import parse
+
+        chains = (each.required_by for each in self._dead_ends if each.kind in _DEVIATIONS)
+        releases = {release.partition(" ") for chain in chains for release in chain}
+        blocked = [parse(number) for package, _, number in releases if package == name]
+        blocked += self._projects[name].passed_over
+        return any(each > version and wanted.contains(each, prereleases=True) for each in blocked)
 
     def _reason_against(
         self, link: Link, name: str, template: InstallRequirement, factory: Factory
@@ -382,6 +414,9 @@ class Chooser:
     ) -> Iterable[Candidate]:
         found = original(wanted, constraint, *more)
         if wanted and not found and (finding := self._dead_end(factory._finder, wanted, constraint)):
+            is_first = not any(each.starts_retreat for each in self._dead_ends)
+            if self._is_interactive and is_first and finding.starts_retreat:
+                print(OBSTACLE_PREFIX + finding.encode(), flush=True)  # noqa: T201 - `fetch.py` reads it
             self._dead_ends[finding] = None
         return found
 
@@ -393,6 +428,7 @@ class Chooser:
         name, specifier = normalize_package_name(last.name), last.specifier
         project, candidates = self._projects[name], finder.find_all_candidates(name)
         usable = {each.version for each in candidates if _is_portable(each.link.filename)}
+        usable -= project.bound.excluded
         own = {each.version for each in candidates if specifier.contains(each.version, prereleases=True)}
         rules = [constraint, *(each.specifier for each in others)]
         common = {each for each in own if all(rule.contains(each, prereleases=True) for rule in rules)}

@@ -11,11 +11,15 @@ Invariants:
 5. A sandbox gets findings (`packages/findings.py`), and never pip's words, which can include credentials.
 6. A download outlives an interrupted step, but not its interpreter's process.
 7. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
+8. A request that the cache can answer has another queue, so it never waits for the index.
+9. A download starts at most one compilation of its native modules, which ends with the interpreter's process.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import contextvars
 import io
 import logging
 import re
@@ -23,15 +27,16 @@ import threading
 import time
 import weakref
 import zipfile
-from collections import deque
 from concurrent.futures import Future
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.installation import (
     ANY_PACKAGE,
     ANY_VERSION,
     Delivery,
+    FindingRecord,
     has_version_bound,
     is_emscripten_wheel,
 )
@@ -39,7 +44,13 @@ from wetware.base.package_extras import COMPRESSION
 from wetware.errors import WetwareError
 from wetware.packages.fetch import Receiver
 from wetware.packages.findings import Finding, Kind
-from wetware.packages.index_wheels import check_requirements, fetch_index_wheels
+from wetware.packages.index_wheels import (
+    NotCachedError,
+    cached_index_wheels,
+    check_requirements,
+    fetch_index_wheels,
+)
+from wetware.sandbox.account_queue import AccountQueue
 from wetware.wasm.python import data_package
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.python.wheels import (
@@ -52,7 +63,7 @@ from wetware.wasm.python.wheels import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
 
     from wetware.wasm.python.wheels import Wheel
 
@@ -74,9 +85,8 @@ _REQUEST: Final = re.compile(
 )
 _NO_MODULES: Final = "the native modules of {} cannot be loaded here, because the limit `module_size` is 0"
 _ONLY_AT_THE_START: Final = "the native modules of {} can only be granted when a session starts"
-_download_slots: Final = threading.Semaphore(2)
-_waiting: Final[deque[tuple[_Request, Future[None], Future[_Archive]]]] = deque()
-_turns: Final = weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]()
+_downloads: Final[AccountQueue[_Archive]] = AccountQueue("installer", threads=2)
+_cache_reads: Final[AccountQueue[_Archive]] = AccountQueue("installer-cache", threads=2)
 _archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
 _archives_lock: Final = threading.Lock()
 
@@ -88,6 +98,7 @@ class _Request(NamedTuple):
         present: The packages that the sandbox has, as "NAME" or "NAME==VERSION".
         as_wheels: Whether the archive has the wheel files, and not their unpacked files.
         unlinkable: Why the sandbox cannot get native modules, with `{}` for their packages; "" if it can.
+        compiles: Whether its native modules are compiled as soon as they arrive.
     """
 
     account: str
@@ -100,10 +111,15 @@ class _Request(NamedTuple):
     sources: bool = False
     refresh: bool = False
     alone: bool = False
+    compiles: bool = False
 
 
 class _Archive:
-    """A zip file that waits for its snippet. `content` is empty for a refusal, and None once dropped."""
+    """A zip file that waits for its snippet. `content` is empty for a refusal, and None once dropped.
+
+    Attributes:
+        modules: The native modules to compile, until that has started.
+    """
 
     has_native = False
 
@@ -113,6 +129,7 @@ class _Archive:
         self.findings, self.packages = findings, packages
         self.content: bytes | None = content
         self.size = len(content)
+        self.modules: Mapping[str, bytes] = {}
         self.last_used = time.monotonic()
         # Refusing the new archive instead would let sessions that never read block all installations.
         with _archives_lock:
@@ -124,15 +141,24 @@ class _Archive:
             _archives.add(self)
 
 
+class _ObstacleError(Exception):
+    """Interrupts the wait for a download, which continues, so that the sandbox can report a finding."""
+
+    def __init__(self, finding: Finding) -> None:
+        self.finding = finding
+
+
 class Installer:
     """Serves one interpreter's requests for packages. Raises `LocalError` for an invalid `installable`.
 
     `listed` is the `packages` of the account's policy. A dependency that it lacks is installed, and logged.
-    `native` says whether the sandbox can link the native modules that it installs.
+    `native` says whether the sandbox can link the native modules that it installs, and `compile_ahead`
+    compiles them on its node, if that runs in this program.
     Saved sessions know `INSTALLER_NAME`, and the signatures of these methods.
     """
 
     has_sent_native = False
+    compile_ahead: Callable[[Mapping[str, bytes]], Coroutine[object, None, None]] | None = None
 
     def __init__(
         self,
@@ -154,7 +180,9 @@ class Installer:
         self._downloads = 0
         self._request: _Request | None = None
         self._download: asyncio.Future[_Archive] | None = None
+        self._obstacle: asyncio.Future[Finding] | None = None  # of the download, until it is reported
         self._archive: _Archive | None = None
+        self._compilations: set[asyncio.Task[None]] = set()
 
     async def deliver(
         self, requested: list[str], constraints: list[str], present: list[str], options: list[str]
@@ -168,23 +196,21 @@ class Installer:
             present: What the sandbox has, as "NAME==VERSION", or as "NAME" if any version will do.
             options: "wheels" for wheel files instead of their contents; "sources" if source archives are
                 welcome too; "pre" for pre-releases; "refresh" to ask the index again; "alone" if no
-                dependency is needed.
+                dependency is needed; "compile" if the packages are going to be imported; "progress" for an
+                early answer with `is_pending`, after which the caller repeats the call.
         """
         unlinkable = "" if self.native else _NO_MODULES
-        archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
+        try:
+            archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
+        except _ObstacleError as obstacle:
+            record = _record_of(obstacle.finding, f"{obstacle.finding}; trying other versions")
+            return {"size": 0, "findings": [record], "is_pending": True}
         self.has_sent_native |= archive.has_native
+        pinned = {package_name_of(each) for each in (*requested, *constraints) if has_version_bound(each)}
         return {
             "size": archive.size,
             "findings": [
-                {
-                    "kind": each.kind.value,
-                    "package": each.package,
-                    "required_by": list(each.required_by),
-                    "extra": each.extra,
-                    "alternative": each.alternative,
-                    "usable": each.usable,
-                    "message": str(each) if archive.size else _with_advice(each),
-                }
+                _record_of(each, str(each) if archive.size else _with_advice(each, pinned))
                 for each in archive.findings
             ],
         }
@@ -203,7 +229,10 @@ class Installer:
         return sorted(set(map(package_name_of, self._pins)))
 
     def cancel(self) -> None:
-        """End the current download, and release its archive."""
+        """End the current download and the compilations, and release the archive."""
+        self.compile_ahead = None  # it refers to the process
+        for task in self._compilations:
+            task.cancel()
         if self._download is not None:
             self._download.cancel()
         self._download = self._archive = None
@@ -239,10 +268,11 @@ class Installer:
             sources="wheels" in options and "sources" in options,
             refresh="refresh" in options,
             alone="alone" in options and not refusals,  # those can come only as dependencies
+            compiles="compile" in options and self.compile_ahead is not None,
         )
-        return await self._prepare(request)
+        return await self._prepare(request, reports_obstacle="progress" in options)
 
-    async def _prepare(self, request: _Request) -> _Archive:
+    async def _prepare(self, request: _Request, *, reports_obstacle: bool = False) -> _Archive:
         # The next step may take the download of an interrupted one.
         while self._download is not None and not self._download.done() and request != self._request:
             await asyncio.wait([self._download])
@@ -252,8 +282,17 @@ class Installer:
                 return _Archive(b"", [Finding(Kind.LIMIT, detail=problem)])
             self._downloads += 1
             self._request, self._archive = request, None
-            self._download = asyncio.create_task(_download_in_turn(request))
-        await asyncio.wait([download := self._download])
+            found: Future[Finding] = Future()
+            self._obstacle = asyncio.wrap_future(found)
+            self._download = asyncio.create_task(self._download_and_compile(request, found))
+        download = self._download
+        if reports_obstacle and (obstacle := self._obstacle) is not None:
+            either: list[asyncio.Future[_Archive] | asyncio.Future[Finding]] = [download, obstacle]
+            await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
+            if obstacle.done() and not download.cancelled():
+                self._obstacle = None
+                raise _ObstacleError(obstacle.result())
+        await asyncio.wait([download])
         if self._download is download:
             self._download = None
         if download.cancelled():
@@ -270,6 +309,19 @@ class Installer:
             )
         self._archive = outcome
         return outcome
+
+    async def _download_and_compile(self, request: _Request, obstacle: Future[Finding]) -> _Archive:
+        def note(finding: Finding) -> None:
+            if not obstacle.done():  # pip runs a second time if the versions of the extras do not fit
+                obstacle.set_result(finding)
+
+        archive = await _download_in_turn(request, note)
+        if archive.modules and self.compile_ahead is not None:
+            task = asyncio.create_task(self.compile_ahead(archive.modules), context=contextvars.Context())
+            self._compilations.add(task)
+            task.add_done_callback(self._compilations.discard)
+        archive.modules = {}
+        return archive
 
     def read(self, start: int) -> bytes:
         """Return a part of the archive. Reading the last part releases the archive."""
@@ -328,72 +380,73 @@ def _size_of(archive: _Archive) -> int:
     raise (PermissionError if is_forbidden else LookupError)("; ".join(map(str, archive.findings)))
 
 
-def _with_advice(finding: Finding) -> str:
-    """Describe a refusal for the code in a sandbox, with what would help."""
+def _record_of(finding: Finding, message: str) -> FindingRecord:
+    return {
+        "kind": finding.kind.value,
+        "package": finding.package,
+        "required_by": list(finding.required_by),
+        "extra": finding.extra,
+        "alternative": finding.alternative,
+        "usable": finding.usable,
+        "message": message,
+    }
+
+
+def _with_advice(finding: Finding, pinned: Collection[str]) -> str:
+    """Describe a refusal, with what would help. The sandbox has restricted the versions of `pinned`."""
     advice = finding.alternative
     if finding.package == "sklearn":
         return "sklearn is the name of a module: install scikit-learn instead"
     if finding.extra and finding.package not in data_package.wheels():
         advice = f"wetware's extra `{finding.extra}` provides it, which only the operator can install"
     elif finding.usable and finding.kind in {Kind.NATIVE, Kind.VERSION}:
-        newest = f"the newest version of {finding.package} with a wheel for this sandbox is {finding.usable}"
-        advice = advice or newest
+        advice = advice or _advice_on_versions(finding, pinned)
     place = " that cannot run in this sandbox" * (finding.kind is Kind.NATIVE)
     return "; ".join(filter(None, (f"{finding}{place}", advice)))
 
 
-async def _download_in_turn(request: _Request) -> _Archive:
+def _advice_on_versions(finding: Finding, pinned: Collection[str]) -> str:
+    """Return advice for a package that works in another version. Its dependents choose that, not the user."""
+    if not finding.required_by:
+        return f"the newest version of {finding.package} with a wheel for this sandbox is {finding.usable}"
+    if names := " and ".join(name for name in finding.names[:-1] if name in pinned):
+        return f"remove the pin on {names}, so that pip can choose a release that runs here"
+    return ""
+
+
+async def _download_in_turn(request: _Request, on_obstacle: Callable[[Finding], object]) -> _Archive:
+    with contextlib.suppress(NotCachedError):
+        return await _cache_reads.run(
+            request.account, partial(_archive_or_refusal, request, cached_index_wheels)
+        )
     stop: Future[None] = Future()
+    fetch = partial(fetch_index_wheels, on_obstacle=on_obstacle, stop=stop)
     try:
-        if not request.account:  # the program's own user
-            return await _start_download(request, stop)
-        async with _turns.setdefault((asyncio.get_running_loop(), request.account), asyncio.Lock()):
-            return await _start_download(request, stop)
+        return await _downloads.run(request.account, partial(_archive_or_refusal, request, fetch, stop))
     finally:
         stop.set_result(None)
 
 
-def _start_download(request: _Request, stop: Future[None]) -> asyncio.Future[_Archive]:
-    outcome: Future[_Archive] = Future()
-    _waiting.append((request, stop, outcome))
-    if _download_slots.acquire(blocking=False):
-        # A program waits for the threads of a pool when it exits, which takes minutes if the index hangs.
-        threading.Thread(target=_download_all, name="installer", daemon=True).start()
-    return asyncio.wrap_future(outcome)
-
-
-def _download_all() -> None:
-    """Serve the waiting downloads, and then release the slot that the thread was started with."""
-    while True:
-        try:
-            request, stop, outcome = _waiting.popleft()
-        except IndexError:
-            _download_slots.release()
-            # A download that arrived just before the release found no slot, and would wait forever.
-            if _waiting and _download_slots.acquire(blocking=False):
-                continue
-            return
-        if outcome.set_running_or_notify_cancel():
-            try:
-                outcome.set_result(_archive_or_refusal(request, stop))
-            except BaseException as error:  # noqa: BLE001 - it is for the caller
-                outcome.set_exception(error)
-
-
-def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
-    """Download the packages. This blocks."""
+def _archive_or_refusal(
+    request: _Request, fetch: Callable[..., list[Wheel]], stop: Future[None] | None = None
+) -> _Archive:
+    """Get the packages with a form of `fetch_index_wheels`. This blocks. `stop` is done if nobody waits."""
     findings: list[Finding] = []
     try:
-        fetched = fetch_index_wheels(
+        fetched = fetch(
             request.requirements,
             constraints=request.constraints,
             pre=request.pre,
             alone=request.alone,
-            receiver=Receiver(prefers_pure=True, webassembly=not request.unlinkable, sources=request.sources),
+            receiver=Receiver(
+                prefers_pure=True,
+                webassembly=not request.unlinkable,
+                sources=request.sources,
+                interactive=True,
+            ),
             note=findings.append,
             cache_for=request.account,
             refresh=request.refresh,
-            stop=stop,
         )
         missing = [each for each in fetched if not _is_present(each, request)]
         native = [each.name for each in missing if _is_native(each)]
@@ -402,9 +455,10 @@ def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
             return _Archive(
                 b"", [Finding(Kind.UNLINKABLE, normalize_package_name(native[0]), detail=problem)]
             )
-        files = _files([*missing, *(_compression(fetched, request) if native else ())], request)
+        sent = [*missing, *(_compression(fetched, request) if native else ())]
+        files = _files(sent, request)
     except (WetwareError, OSError) as error:
-        if not stop.done():
+        if stop is None or not stop.done():
             _log.warning("cannot install %s: %s", ", ".join(request.requirements), error)
         reasons = [each for each in findings if not each.is_note]
         problem = f"the host cannot fetch {', '.join(request.requirements)}; its log tells the operator why"
@@ -421,9 +475,15 @@ def _archive_or_refusal(request: _Request, stop: Future[None]) -> _Archive:
         for each in missing
         if each.file_name in extras and each.name in native
     ]
+    uncompiled = [
+        each for each in missing if request.compiles and each.file_name not in extras and each.name in native
+    ]
+    findings += [Finding(Kind.COMPILING, normalize_package_name(each.name)) for each in uncompiled]
     names = frozenset(normalize_package_name(each.name) for each in fetched)
     made = _Archive(content.getvalue(), findings, names)
     made.has_native = bool(native)
+    if uncompiled:  # with the others, so that the first installation also finds its interpreter linked
+        made.modules = dict(file for each in sent for file in each.files.items() if is_library(*file))
     return made
 
 

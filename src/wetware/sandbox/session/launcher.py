@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import BrokenError
+from wetware.host.installed_code import compile_ahead
 from wetware.host.process import Process
 from wetware.sandbox import old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
@@ -179,6 +181,7 @@ class Launcher:
             # The policy may have lowered the limit.
             installer.native = (limits if meter.local is None else meter.local.fiber.limits).module_size != 0
             installer.has_sent_native = False
+            installer.compile_ahead = None if meter.local is None else partial(compile_ahead, meter.local)
             steps.streams.exit.add_done_callback(lambda _: installer.cancel())
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.

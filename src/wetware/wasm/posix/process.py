@@ -76,6 +76,7 @@ class Launch:
         self.on_done: Callable[[], None] | None = None
         self.program: Program | None = None
         self.is_fork = self.is_loading = self._is_started = False
+        self._is_handed_over = False
         self.is_own_file = asker.runs_own_file
         self._fiber: Fiber | None = None
         self._errno = 0
@@ -127,6 +128,10 @@ class Launch:
             # After a `#!` line, the first argument is the interpreter's path.
             command = self.argv[0].decode(errors="replace") if b"/" in self.argv[0] else found
             self._sandbox.interpreters.load(self.process.pid, files, command, self.env, self._on_loaded)
+            if self.is_loading:
+                from wetware.wasm.posix.slow_starts import explain_if_slow  # it imports this module
+
+                explain_if_slow(self)
         else:
             self._sandbox.launcher.load(executable, self._on_loaded)
 
@@ -165,6 +170,12 @@ class Launch:
         on_done, self.on_done = self.on_done, None
         if on_done is not None:
             on_done()
+
+    def hand_over(self) -> None:
+        """Let a command of the host count as started already, so that the host reads its output."""
+        if self.process is not self._asker and self._sandbox.find(self.process.parent_pid) is None:
+            self._is_handed_over = True
+            self._notify()
 
     def abandon(self) -> None:
         """Stop waiting for the program, because its process has ended."""
@@ -217,7 +228,7 @@ class Launch:
             self._asker.hint = str(error)
             process.starting = None
             sandbox.hold(process, "launch", 0)
-            if process.successor is self:  # the program that could have handled the error is gone
+            if process.successor is self or self._is_handed_over:  # nobody is left to handle the error
                 process.report(f"{self.words[0]}: {error}")
                 process.finish(exit_status(_CANNOT_EXECUTE))
             elif process is not self._asker:

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import Store
 
-__all__ = ["linking_problem", "python_program", "variables_of"]
+__all__ = ["linking_problem", "python_program", "report_to_user", "variables_of"]
 
 _MAX_COMPARED_ENTRIES: Final = 10_000
 """A child that sees more files does not use the preloaded image."""
@@ -101,11 +101,7 @@ def _visible_entries(process: SandboxProcess, variables: Mapping[str, str]) -> I
 
 
 def _warn_of_hash_seed(process: SandboxProcess) -> None:
-    """Warn, once, if a process asks for a seed. For one in the sandbox's `env`, the caller has been warned.
-
-    The warning goes to the outermost process, because programs capture and compare the output of their
-    children.
-    """
+    """Warn, once, if a process asks for a seed. For one in the sandbox's `env`, the caller was warned."""
     sandbox, prefix = process.sandbox, f"{SEED_VARIABLE}=".encode()
     with sandbox.lock:
         if sandbox.has_seed_warning or not any(each.startswith(prefix) for each in process.env):
@@ -114,17 +110,26 @@ def _warn_of_hash_seed(process: SandboxProcess) -> None:
         is_inherited = wasi is not None and (SEED_VARIABLE, variables[SEED_VARIABLE]) in wasi.environment
         if is_inherited or not asks_for_hash_seed(variables):
             return
-        sandbox.has_seed_warning, warning = True, f"warning: {SEED_WARNING}"
-        while parent := sandbox.find(process.parent_pid):
-            process = parent
-        if process is not sandbox.root:
-            process.report(warning)
-            return
-        with (
-            contextlib.suppress(OSError, EndOfProcess),
-            state_of(sandbox.root_fiber).standard_stream(2) as stderr,
-        ):
-            stderr.write(sandbox.root_fiber, f"{warning}\n".encode())
+        sandbox.has_seed_warning = True
+        report_to_user(process, f"warning: {SEED_WARNING}")
+
+
+def report_to_user(process: SandboxProcess, line: str) -> None:
+    """Print a line about a process on standard error. Hold the sandbox's lock.
+
+    It goes to the outermost process, because programs capture and compare the output of their children.
+    """
+    sandbox = process.sandbox
+    while parent := sandbox.find(process.parent_pid):
+        process = parent
+    if process is not sandbox.root:
+        process.report(line)
+        return
+    with (
+        contextlib.suppress(OSError, EndOfProcess),
+        state_of(sandbox.root_fiber).standard_stream(2) as stderr,
+    ):
+        stderr.write(sandbox.root_fiber, f"{line}\n".encode())
 
 
 class _ChildProgram(PythonProgram):
