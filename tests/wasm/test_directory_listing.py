@@ -1,17 +1,16 @@
 """Directories are read completely, and returned in chunks of any size."""
 
 import struct
-from types import SimpleNamespace
 
 import pytest
 
-from wetware.wasm.engine import Engine
-from wetware.wasm.files.file_store_factory import FileStores
+from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
-from wetware.wasm.wasi2.descriptors import Descriptor, Entries
+from wetware.wasm.wasi2.descriptors import Entries
 
 
 def raw(count, first=1):
@@ -77,16 +76,14 @@ def test_directory_listing_for_a_component_returns_every_file(tmp_path, monkeypa
     names = {f"file-{number}" for number in range(500)}
     for name in names:
         (tmp_path / name).touch()
-    engine = Engine()
-    fiber = SimpleNamespace(limits=SimpleNamespace(descriptors=64))
     directories = [Directory(tmp_path, "/", writable=True)]
-    files = FileStores(engine).open(fiber, WasiSetup(["a"], directories=directories))
+    files = FileStore(64, WasiSetup(["a"], directories=directories).directories)
     files.lock.acquire()
     found = Entries(Descriptor(files, files.roots[0], frozenset()), HostMemory())
     seen = set()
     while (entry := found.next()) is not None:
-        seen.add(entry[1])
+        seen.add(name := entry[1].decode())
         if window == listing.MAX_LISTING_BYTES:  # deleting entries while reading skips none
-            files.create_or_remove("path_unlink_file", files.roots[0], entry[1])
+            files.create_or_remove("path_unlink_file", files.roots[0], name)
     assert seen == names
     files.release()
