@@ -145,7 +145,7 @@ class Chooser:
         webassembly: bool,
         precompiled: dict[str, str],
         cache: str,
-        interactive: bool,
+        interactive: bool = False,
     ) -> None:
         self._is_interactive = interactive
         self._report, self._cache = Path(report), cache
