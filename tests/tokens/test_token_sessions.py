@@ -29,6 +29,7 @@ from wetware.tokens.preparation import prepare_templates
 from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
 from wetware.wasm.isolation.start_images import StartImages
+from wetware.wasm.loading.compiled_cache import CompiledCache
 from wetware.wasm.python import data_package
 
 ENTRIES = {
@@ -327,6 +328,41 @@ async def test_only_the_image_of_the_extras_is_shared_between_accounts(world):
     ada, bob = await world.session_of("ada"), await world.session_of("bob")
     assert await mark(ada, "code-interpreter-v1") == await mark(bob, "code-interpreter-v1")
     assert await mark(ada, "own") == await mark(ada, "own") != await mark(bob, "own")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("extras")
+async def test_only_the_intact_image_of_the_extras_comes_from_the_disk(world, tmp_path, caplog):
+    async def mark_after_restart(template, **env):
+        loader.start_images.close()
+        loader._start_images = StartImages(loader.run_alone, loader.memory, cache)
+        loader._start_images._shared = shared
+        sandbox = ada.sandboxes[(await ada.sandboxes.create(template, env=env)).id]
+        assert (await sandbox.run("import sys; 'pandas' in sys.modules")).value
+        mark = (await sandbox.run("import pandas; pandas.mark")).value
+        await sandbox.kill()
+        return mark
+
+    loader, cache = world.node._parts[3], CompiledCache(tmp_path / "images")
+    shared = loader.start_images._shared
+    assert loader.start_images._cache is loader.compiler.cache is not None
+    world.cluster.use_policy(world.policy(ada=ROOMY))
+    own = {"accounts": "all", "packages": ["pandas"], "imports": ["numpy", "pandas"]}
+    await world.admin.set_template("own", own)
+    ada = await world.session_of("ada")
+    await mark_after_restart("own")
+    await mark_after_restart("code-interpreter-v1", HOME="/home/ada")
+    assert cache.total_bytes == 0
+
+    first = await mark_after_restart("code-interpreter-v1", PASSWORD="ada's secret")
+    (entry,) = cache.directory.glob("*.cwasm")
+    assert b"ada's secret" not in entry.read_bytes()
+    assert await mark_after_restart("code-interpreter-v1") == first
+    assert await mark_after_restart("code-interpreter-v1", HOME="/home/user") != first
+
+    entry.write_bytes(entry.read_bytes().replace(first.encode(), b"0" * len(first)))
+    assert await mark_after_restart("code-interpreter-v1") not in (first, "0" * len(first))
+    assert "its content is damaged" in caplog.text
 
 
 async def test_node_limits_an_access_token_to_its_sandbox(world):

@@ -9,6 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
+import errno
 import os
 import struct
 from typing import TYPE_CHECKING, Final
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
     from wetware.wasm.python.program import PythonProgram
 
-__all__ = ["ImageTransfer", "IsolatedPreloader", "StartImage"]
+__all__ = ["ImageTransfer", "IsolatedPreloader", "StartImage", "copy_bytes", "sealed_image"]
 
 _REPORT: Final = struct.Struct("<2Q")
 """The sizes of the memory and of `ImportInputs.names`. It ends the file, and the names precede it."""
@@ -87,9 +88,22 @@ class ImageTransfer:
 
     def copy_image(self, size: int, inputs: ImportInputs) -> StartImage:
         """Copy the memory out of the worker's reach. Blocks, and raises `OSError`."""
-        copy, done = OwnedFile(memfd_create("ww-start.image", sealable=True)), 0
-        while done < size:
-            done += os.sendfile(copy.descriptor, self.file.descriptor, done, size - done)
-        seal_content(copy.descriptor)
-        # Before Linux 6.7, a sealed file can be mapped as shared only through a read-only descriptor.
-        return StartImage(f"/proc/self/fd/{copy.descriptor}", size, inputs)
+        return sealed_image(self.file, 0, size, inputs)
+
+
+def sealed_image(source: OwnedFile, offset: int, size: int, inputs: ImportInputs) -> StartImage:
+    """Return a sealed copy of a memory in a file. Blocks, and raises `OSError`."""
+    copy = OwnedFile(memfd_create("ww-start.image", sealable=True))
+    copy_bytes(source, offset, size, copy.descriptor)
+    seal_content(copy.descriptor)
+    # Before Linux 6.7, a sealed file can be mapped as shared only through a read-only descriptor.
+    return StartImage(f"/proc/self/fd/{copy.descriptor}", size, inputs)
+
+
+def copy_bytes(source: OwnedFile, offset: int, size: int, target: int) -> None:
+    """Write a part of a file to a descriptor. Blocks, and raises `OSError`."""
+    end = offset + size
+    while offset < end:
+        if not (count := os.sendfile(target, source.descriptor, offset, end - offset)):
+            raise OSError(errno.EIO, "the memory image is cut short")
+        offset += count

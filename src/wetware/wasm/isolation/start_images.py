@@ -5,6 +5,7 @@ Invariants:
 1. A confined worker without grants makes an image (`image_transfer.py`), under the limits of the spawner.
 2. An image serves only the isolated processes of the account for which it was made. The exception is a
    program that the node has built from its extras (`share`): nothing of any account goes into its image.
+   Only such an image is also kept on disk (`stored_images.py`).
 3. An image counts towards the node's memory and its account's share for as long as anything refers to it.
    All images take at most a quarter of the node's limit, and an account's four times its `memory` limit.
 4. An account's new image displaces its own, idle ones, or those of an account that holds more. An image
@@ -29,6 +30,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.isolation.code import charge_until_freed, code_for_preloader
 from wetware.wasm.isolation.image_transfer import ImageTransfer, StartImage
+from wetware.wasm.isolation.stored_images import StoredImage
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.python.data_package import INTERPRETER_HOMES
 from wetware.wasm.python.import_inputs import ImportInputs
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.loading.compiled_cache import CompiledCache
     from wetware.wasm.loading.spawner import Spawner
     from wetware.wasm.memory.node_memory import NodeMemory
     from wetware.wasm.python.preloading import IsolatedRunner
@@ -82,10 +85,11 @@ class _Failure(NamedTuple):
 
 
 class StartImages:
-    """The images of one node. `run` runs the importing process."""
+    """The images of one node. `run` runs the importing process, and `cache` keeps shared images."""
 
-    def __init__(self, run: IsolatedRunner, memory: NodeMemory) -> None:
+    def __init__(self, run: IsolatedRunner, memory: NodeMemory, cache: CompiledCache | None = None) -> None:
         self._run, self._memory = run, memory
+        self._cache = cache
         self._shared: set[Cid] = set()
         self._alive: WeakValueDictionary[_Key, StartImage] = WeakValueDictionary()
         self._kept: dict[_Key, tuple[StartImage, float]] = {}  # with the time of the last use, oldest first
@@ -155,8 +159,13 @@ class StartImages:
         allowed = MAX_TOTAL_BYTES if spawner is None else spawner.limits.memory
         share, wait = ACCOUNT_SHARE_FACTOR * allowed, IDLE_SECONDS
         size = self._failures.pop(attempt, _Failure()).size
+        stored = StoredImage(self._cache, program, key.home) if self._cache and key.owner is _NODE else None
         try:
             self._make_room(key.owner, size or least, share)  # or the modules might be imported in vain
+            if stored is not None and (image := await asyncio.to_thread(stored.load)) is not None:
+                size = image.size
+                self._add(key, image, share)
+                return
             transfer = ImageTransfer(least, min(allowed, MAX_IMAGE_BYTES))
             importing = code_for_preloader(code, program.imports, key.home, transfer.file)
             try:
@@ -176,14 +185,19 @@ class StartImages:
             size, names = transfer.read_report()
             wait, inputs = IDLE_SECONDS, ImportInputs(names, key.home, program.native_variables)
             image = await asyncio.to_thread(transfer.copy_image, size, inputs)
-            self._make_room(key.owner, size, share)
+            self._add(key, image, share)
+            if stored is not None:
+                await asyncio.to_thread(stored.store, image)
         except (LocalError, LimitError, OSError) as error:
             _log.warning("cannot preload modules, so each isolated run imports them itself: %s", str(error))
             self._failures[attempt] = _Failure(time.monotonic() + wait, size)
             if len(self._failures) > _MAX_REMEMBERED_FAILURES:
                 del self._failures[next(iter(self._failures))]
-            return
-        charge_until_freed(self._memory, image, size)
+
+    def _add(self, key: _Key, image: StartImage, share: int) -> None:
+        """Charge and keep a new image. Raises `LocalError` if it does not fit."""
+        self._make_room(key.owner, image.size, share)
+        charge_until_freed(self._memory, image, image.size)
         self._alive[key] = image
         self._keep(key, image)
 

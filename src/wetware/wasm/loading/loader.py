@@ -454,7 +454,7 @@ class Loader:
             from wetware.wasm.isolation.start_images import StartImages
 
             assert self.run_alone is not None
-            self._start_images = StartImages(self.run_alone, self.memory)
+            self._start_images = StartImages(self.run_alone, self.memory, self.compiler.cache)
         return self._start_images
 
     def share(self, cid: Cid, size: int) -> None:
