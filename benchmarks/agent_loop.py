@@ -1,4 +1,6 @@
-"""Benchmark what an agent's loop pays for: snippets in a session, and calls of host functions.
+"""Benchmark what an agent's loop pays for: new sandboxes, snippets, and calls of host functions.
+
+"Sandbox" is the default `Sandbox`, and "shared" an interpreter in the node's process, on the caller's loop.
 
 Monty (`pip install pydantic-monty`), which runs a subset of Python, is included if it is installed. The cases
 alternate in rounds, so that background load affects all equally. Each figure is the median of all operations.
@@ -6,28 +8,77 @@ alternate in rounds, so that background load affects all equally. Each figure is
 
 import asyncio
 import contextlib
+import os
+import subprocess
+import sys
 import time
 
 import wetware
+from package import PACKAGE
 from peer_tools import has_monty
 from report import Report, median
 from report import options as parse
-from sizes import sized
+from sizes import TINY, sized
 
 ROUNDS = 6
 WARM_UP_ROUNDS = 1
 CALLS = 200
 SNIPPET, CALL = "a snippet in a session", "one call of a host function"
-OPERATIONS_PER_ROUND = {SNIPPET: 200, CALL: 4}
+FIRST, FURTHER = "a new program, until its first result", "a further session, until its first result"
+OPERATIONS_PER_ROUND = {FIRST: 3, FURTHER: 20, SNIPPET: 200, CALL: 4}
+FIRST_SANDBOX = "import wetware; box = wetware.Sandbox(); print(box.run('6 * 7').value, flush=True)"
+FIRST_MONTY = """
+import pydantic_monty
+with pydantic_monty.Monty() as pool, pool.checkout() as session:
+    print(session.feed_run("6 * 7"), flush=True)
+"""
 
 
 async def echo(value: int) -> int:
     return value
 
 
-async def wetware_cases(stack):
+def first_result(source):
+    """Return an operation that runs a new program. Its time ends with the result, and not with the exit."""
+
+    def run():
+        command, env = [sys.executable, "-c", source], {**os.environ, "PYTHONPATH": str(PACKAGE)}
+        with subprocess.Popen(command, stdout=subprocess.PIPE, env=env) as program:
+            assert program.stdout.readline() == b"42\n"
+            return time.perf_counter()
+
+    return lambda: asyncio.to_thread(run)
+
+
+def sandbox_cases(stack):
+    """Return the cases of the blocking `Sandbox`. The event loop has nothing else to do meanwhile."""
+    box = stack.enter_context(wetware.Sandbox(capabilities={"echo": lambda value: value}))
+
+    def checked(source):
+        async def operation():
+            result = box.run(source)
+            assert result.ok, result.stderr
+
+        return operation
+
+    async def further():
+        with wetware.Sandbox() as other:
+            assert other.run("6 * 7").value == 42
+            return time.perf_counter()
+
+    return {
+        FIRST: first_result(FIRST_SANDBOX),
+        FURTHER: further,
+        SNIPPET: checked("1 + 1"),
+        CALL: checked(f"for i in range({CALLS}): await echo(i)"),
+    }
+
+
+async def shared_cases(stack):
     granted = {"echo": echo}
     node = await stack.enter_async_context(wetware.Node())
+    if not TINY:  # or the workers' code would be compiled during the measurement
+        await node.prepare(isolation="process")
     python = await stack.enter_async_context(node.interpreter(capabilities=granted))
 
     def checked(source):
@@ -59,21 +110,30 @@ def monty_cases(stack):
     async def snippet():
         kept.feed_run("1 + 1")
 
-    return {SNIPPET: snippet, CALL: calls}
+    async def further():
+        with pool.checkout() as session:
+            session.feed_run("6 * 7")
+            return time.perf_counter()
+
+    return {FIRST: first_result(FIRST_MONTY), FURTHER: further, SNIPPET: snippet, CALL: calls}
 
 
 async def measure(rounds):
     """Return the median milliseconds of each case, by (case, system)."""
     times = {}
     async with contextlib.AsyncExitStack() as stack:
-        systems = {"wetware": await wetware_cases(stack), "Monty": monty_cases(stack)}
+        systems = {
+            "shared": await shared_cases(stack),
+            "Sandbox": sandbox_cases(stack),
+            "Monty": monty_cases(stack),
+        }
         for number in range(WARM_UP_ROUNDS + rounds):
             for case, count in OPERATIONS_PER_ROUND.items():
                 for system, cases in systems.items():
                     for _ in range(sized(count) if case in cases else 0):
                         began = time.perf_counter()
-                        await cases[case]()
-                        took = (time.perf_counter() - began) * 1000 / (CALLS if case == CALL else 1)
+                        ended = await cases[case]() or time.perf_counter()
+                        took = (ended - began) * 1000 / (CALLS if case == CALL else 1)
                         if number >= WARM_UP_ROUNDS:
                             times.setdefault((case, system), []).append(took)
     return {key: median(values) for key, values in times.items()}

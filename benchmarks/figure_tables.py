@@ -92,9 +92,10 @@ def modes(found):
 
 def agents(found):
     rows = {tuple(name.split(": ")): row for name, row in by_name(found).items()}
-    yield header("", "wetware", "Monty")
+    yield header("", "`Sandbox`", '`"shared"`', "Monty")
     for case in dict.fromkeys(case for case, _ in rows):
-        yield line(case, amount(rows[case, "wetware"]), amount(rows.get((case, "Monty"))))
+        others = rows.get((case, "shared")), rows.get((case, "Monty"))
+        yield line(case, amount(rows[case, "Sandbox"]), *map(amount, others))
 
 
 def imports(found):

@@ -3,6 +3,23 @@
 from figure_tables import JOBS, amount, baselines, by_name, header, line
 
 HEADLINES = {  # by table: a label, wetware's row in the report, and those of the peers
+    "agents": [
+        (label, f"{case}: Sandbox", {peer: f"{case}: Monty"})
+        for label, case, peer in (
+            (
+                "a new program's first result from a default `Sandbox`",
+                "a new program, until its first result",
+                "Monty (a subset of Python)",
+            ),
+            (
+                "the first result of each further `Sandbox`",
+                "a further session, until its first result",
+                "Monty",
+            ),
+            ("a snippet in a `Sandbox`", "a snippet in a session", "Monty"),
+            ("a call to your function from a `Sandbox`", "one call of a host function", "Monty"),
+        )
+    ],
     "modes": [
         (
             "CPU time of a fresh Python sandbox, in a reused OS process",
@@ -14,13 +31,6 @@ HEADLINES = {  # by table: a label, wetware's row in the report, and those of th
             "run: process",
             {"Python without a sandbox": "run: python -I", "in bubblewrap": "run: bubblewrap"},
         ),
-    ],
-    "agents": [
-        (
-            "a call to your function, from a sandbox in your OS process",
-            "one call of a host function: wetware",
-            {"Monty": "one call of a host function: Monty"},
-        )
     ],
     "calls": [
         (
