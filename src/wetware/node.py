@@ -412,6 +412,10 @@ class Node(WorkMethods):
     def max_limits(self) -> Mapping[str, float | None] | None:
         return {}
 
+    @property
+    def has_local_sessions(self) -> bool:
+        return self._with_features
+
     async def spawn_run(self, program: Program | Source, **spec: Unpack[NodeSpawnSpec]) -> Process:
         process = await self.spawn(program, **spec)  # only it knows how the program may be loaded
         try:

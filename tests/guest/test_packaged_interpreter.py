@@ -66,11 +66,11 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
     compiler = Compiler(engine, open_cache(None))
     parts = read_interpreter_files(kept)
     shutil.copy(
-        compiler.cache.find(compiler._cache_key(parts.code)), package / f"{parts.code}{runner.CODE_SUFFIX}"
+        compiler.cache.find(compiler.cache_key(parts.code)), package / f"{parts.code}{runner.CODE_SUFFIX}"
     )
     for cid in parts.modules.values():
         shutil.copy(
-            compiler.cache.find(compiler._cache_key(cid, core=True)), package / f"{cid}{runner.CODE_SUFFIX}"
+            compiler.cache.find(compiler.cache_key(cid, core=True)), package / f"{cid}{runner.CODE_SUFFIX}"
         )
     engine.close()
 
@@ -78,7 +78,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
         raise metadata.PackageNotFoundError
 
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
-    monkeypatch.setattr(runner.metadata, "version", missing)  # prevents building it, too
+    monkeypatch.setattr("importlib.metadata.version", missing)  # prevents building it, too
     assert not runner.is_interpreter_cached()
     monkeypatch.setattr(runner, "PACKAGED_INTERPRETER_DIRECTORY", package)
     async with Node() as node:

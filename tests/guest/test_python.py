@@ -19,7 +19,6 @@ from wetware.packages.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory.image_memory import ESTIMATED_DIRTY_BYTES
-from wetware.wasm.python import runner
 from wetware.wasm.python.bundle import BundleError, bundle, create_archive, unbundle
 
 try:
@@ -508,7 +507,7 @@ async def test_missing_componentize_py_has_an_install_hint(tmp_path, monkeypatch
         raise metadata.PackageNotFoundError
 
     monkeypatch.setenv("WW_CACHE", str(tmp_path))
-    monkeypatch.setattr(runner.metadata, "version", missing)
+    monkeypatch.setattr("importlib.metadata.version", missing)
     (tmp_path / "app.py").write_text("")
     async with Node() as node:
         with pytest.raises(NotRunnableError, match="pip install 'componentize-py"):

@@ -16,7 +16,6 @@ from wetware.base.linux import pidfd_open
 from wetware.wasm.isolation import dedicated_workers
 from wetware.wasm.isolation.recipes import Engines
 from wetware.wasm.isolation.workers import SPARE_WORKERS
-from wetware.wasm.loading.cid import Cid
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_processes")]
 
@@ -102,15 +101,15 @@ async def test_interpreter_from_a_recipe_is_charged_for_its_instances_like_the_n
     assert rebuilt.instance_bytes == program.instance_bytes > 0
 
 
-async def test_interpreter_is_not_preloaded_unless_it_is_the_standard_one(node):
-    node._parts[3].worker_code_cache._standard_cid = Cid.of(b"another interpreter")
+async def test_interpreter_is_not_preloaded_unless_it_is_the_standard_one(node, monkeypatch):
+    monkeypatch.setattr("wetware.wasm.python.runner.is_standard", lambda _runner: False)
     await use_up_early_workers(node)
     assert not interpreter_files(server_pid(node))
 
 
 async def test_often_used_interpreter_has_its_own_fork_server_until_it_is_idle(node, monkeypatch):
     monkeypatch.setattr(dedicated_workers, "MIN_GUESTS", 2)
-    node._parts[3].worker_code_cache._standard_cid = Cid.of(b"another interpreter")
+    monkeypatch.setattr("wetware.wasm.python.runner.is_standard", lambda _runner: False)
     await node.run("1", isolation="account")
     memory = node._parts[2].memory
     await until(lambda: memory.idle)

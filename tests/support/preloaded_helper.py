@@ -8,7 +8,6 @@ import sys
 import fork_requests
 
 from wetware.base.linux import die_with_parent
-from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 
 FORK_SERVER = "wetware.wasm.isolation.fork_server:main"
 MODULES = {
@@ -37,8 +36,6 @@ def main():
     helper, descriptor = sys.argv[1:]
     module, _, name = helper.partition(":")
     function = getattr(importlib.import_module(module), name)
-    if helper == FORK_SERVER:
-        import_asyncio_without_tls()
     for each in MODULES[helper]:
         importlib.import_module(each)
     sys.argv[1:] = fork_requests.serve(int(descriptor))["words"]

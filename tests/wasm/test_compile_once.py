@@ -46,7 +46,7 @@ async def test_worker_code_has_a_new_key_and_earlier_code_is_still_used(tmp_path
     earlier = entry_key(
         cid.digest, engine=f"wasmtime {current_library().identity}", configuration=settings, target=""
     )
-    assert worker._cache_key(cid, worker=True) != earlier
+    assert worker.cache_key(cid, worker=True) != earlier
     worker.cache.store(earlier, b"code")
     with await worker.open_cached_worker_code(cid) as file:
         assert file.read(4) == b"code"

@@ -196,7 +196,7 @@ async def test_background_compilation_trusts_only_the_standard_interpreter(
         await codes._background_compilations[cid]
 
     asked, cid, codes = [], Cid.of(TINY), node._parts[3].worker_code_cache
-    codes._standard_cid = cid if folder == "runners" else None
+    monkeypatch.setattr(runner, "_standard", {cid} if folder == "runners" else set())
     (tmp_path / folder).mkdir()
     (tmp_path / folder / f"{cid}.wasm").touch()
     monkeypatch.setattr(runner, "cache_root", lambda: tmp_path)

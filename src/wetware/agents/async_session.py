@@ -26,7 +26,6 @@ from wetware.agents.options import (
     with_default_isolation,
     with_defaults,
 )
-from wetware.agents.tools import Tools
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.agent_limits import with_agent_defaults
@@ -123,6 +122,8 @@ class AsyncSession:
     ) -> None:
         check_session_arguments(spec, SessionSpec, "a session")
         _refuse_typed(spec)
+        from wetware.agents.tools import Tools  # a `Sandbox` has none
+
         spec = with_default_isolation(spec)
         self._spec = with_defaults(spec, node)
         self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))

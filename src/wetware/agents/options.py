@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
-from wetware.agents.tool_signatures import ToolSignature
 from wetware.base.installation import ANY_PACKAGE
 from wetware.base.limit_table import non_default, resolve
 from wetware.base.unavailable_packages import ALTERNATIVES
@@ -17,7 +16,6 @@ from wetware.capnp.runtime import Server
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.interpreter import InterpreterSpec
 from wetware.sandbox.run import RunSpec, with_default_limits
-from wetware.services.outbound.core.destinations import AllowList
 from wetware.spawn.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of
@@ -137,6 +135,8 @@ def _installable(spec: SessionSpec) -> str:
 
 def describe_methods(name: str, thing: object) -> list[str]:
     """Return the signatures through which code calls a granted function or object."""
+    from wetware.agents.tool_signatures import ToolSignature  # a `Sandbox` describes nothing
+
     lines = []
     for method, function in exported(thing).functions.items():
         about = (inspect.getdoc(getattr(function, "func", function)) or "").partition("\n")[0]
@@ -167,6 +167,8 @@ def _directories(spec: SessionSpec) -> Iterator[str]:
 
 
 def _hosts(grant: object) -> Sequence[str]:
+    from wetware.services.outbound.core.destinations import AllowList
+
     if grant is None:
         return ()
     if isinstance(grant, Sequence):

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
 from wetware.agents.options import step_limits_of, with_default_isolation
 from wetware.errors import LocalError, WetwareError
-from wetware.kept.client import END_POLL_INTERVAL_SECONDS, RelayedSandbox
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
@@ -308,6 +307,8 @@ class KeptBackend:
 
     async def wait_until_deleted(self) -> None:
         """Return once it has expired, or any client has killed it."""
+        from wetware.kept.client import END_POLL_INTERVAL_SECONDS  # a local sandbox does not load the client
+
         while True:
             with contextlib.suppress(WetwareError):  # another node may answer
                 return await (await self.handle())._wait_until_deleted()  # noqa: SLF001 - not public
@@ -324,6 +325,8 @@ class KeptBackend:
             await box.resume()
 
     async def close(self, *, delete: bool) -> None:
+        from wetware.kept.client import RelayedSandbox
+
         if self._renewing is not None:
             self._renewing.cancel()
         box = await self.handle()

@@ -1,4 +1,7 @@
-"""Turns the option `cluster` into the node on which a sandbox runs, and the event loop that reaches it."""
+"""Turns the option `cluster` into the node on which a sandbox runs, and the event loop that reaches it.
+
+A sandbox in this program needs no client, so the clients' modules are imported only for a `cluster`.
+"""
 
 from __future__ import annotations
 
@@ -6,19 +9,18 @@ import asyncio
 import os
 from collections.abc import Sequence
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeGuard
 
 from wetware.api.shared_client import SharedClient
 from wetware.blocking import background_loop, background_node
-from wetware.client.remote import RemoteNode
-from wetware.cluster.environment import EMBEDDED_NAMESPACE, default_peers
-from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.cluster_client import ClusterClient, connect
 from wetware.errors import LocalError
 from wetware.node import Node
 
 if TYPE_CHECKING:
     from contextlib import AbstractAsyncContextManager
+
+    from wetware.client.remote import RemoteNode
+    from wetware.cluster_client import ClusterClient
 
 __all__ = ["Cluster", "Placement", "is_async_client"]
 
@@ -29,16 +31,35 @@ class HasSharedClient(Protocol):
     connection: SharedClient
 
 
-Cluster: TypeAlias = bool | str | Sequence[str] | HasSharedClient | ClusterClient | RemoteNode | Node
+Cluster: TypeAlias = "bool | str | Sequence[str] | HasSharedClient | ClusterClient | RemoteNode | Node"
 
 
-def is_async_client(cluster: object) -> bool:
+def _is_client(cluster: object) -> TypeGuard[ClusterClient | RemoteNode]:
+    if cluster is None or isinstance(cluster, bool | Node):
+        return False
+    from wetware.client.remote import RemoteNode
+    from wetware.cluster_client import ClusterClient
+
+    return isinstance(cluster, ClusterClient | RemoteNode)
+
+
+def is_async_client(cluster: object) -> TypeGuard[ClusterClient | RemoteNode | Node]:
     """Return whether an option `cluster` belongs to its caller's event loop."""
-    return isinstance(cluster, ClusterClient | RemoteNode | Node)
+    return isinstance(cluster, Node) or _is_client(cluster)
+
+
+def _connect(peers: str | Sequence[str] = ()) -> AbstractAsyncContextManager[ClusterClient]:
+    from wetware.cluster_client import connect
+
+    return connect(peers)
 
 
 def _connect_to_sandboxes() -> AbstractAsyncContextManager[ClusterClient]:
     """Like `ww sandbox`, prefer a local gateway's own node, unless the user has chosen a cluster."""
+    from wetware.cluster.environment import EMBEDDED_NAMESPACE, default_peers
+    from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.cluster_client import connect
+
     is_chosen = default_peers() or os.environ.get("WW_NS")
     has_gateway = not is_chosen and RuntimeDirectory().entries(EMBEDDED_NAMESPACE)
     return connect(ns=EMBEDDED_NAMESPACE if has_gateway else None)
@@ -49,14 +70,14 @@ class Placement:
 
     def __init__(self, cluster: Cluster | None, *, needs_cluster: bool) -> None:
         self._given: ClusterClient | RemoteNode | Node | SharedClient | None = None
-        if isinstance(cluster, ClusterClient | RemoteNode | Node):
+        if is_async_client(cluster):
             self._given = cluster
         elif isinstance(shared := getattr(cluster, "connection", None), SharedClient):
             self._given = shared
         elif isinstance(cluster, str | Sequence) and cluster:
-            self._given = SharedClient(partial(connect, cluster))
+            self._given = SharedClient(partial(_connect, cluster))
         elif cluster is True or (cluster is None and needs_cluster):
-            self._given = SharedClient(_connect_to_sandboxes if needs_cluster else connect)
+            self._given = SharedClient(_connect_to_sandboxes if needs_cluster else _connect)
         elif cluster is not None and cluster is not False:
             raise LocalError(f"invalid cluster {cluster!r:.60}: use True, a node's address, or a client")
 
@@ -78,12 +99,16 @@ class Placement:
     async def node(self) -> Node | RemoteNode:
         """Return the node. After a client's failover, it is another one."""
         given = await self._given.client() if isinstance(self._given, SharedClient) else self._given
-        return await given.reached() if isinstance(given, ClusterClient) else given or await background_node()
+        if given is None:
+            return await background_node()
+        from wetware.cluster_client import ClusterClient
+
+        return await given.reached() if isinstance(given, ClusterClient) else given
 
     async def client(self) -> ClusterClient | RemoteNode:
         """Return the way to kept sandboxes."""
         node = await self._given.client() if isinstance(self._given, SharedClient) else self._given
-        if not isinstance(node, ClusterClient | RemoteNode):
+        if not _is_client(node):
             raise LocalError(
                 "`template` and `id` need a cluster: pass True, an address or a client as `cluster`"
             )

@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING
 
 from wetware.base.installation import INSTALLER_NAME
 from wetware.errors import WetwareError
-from wetware.host.subprocesses import SandboxLinker
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.python.installed_modules import check_sizes, saved_modules, saved_package_names
@@ -42,6 +41,8 @@ _log = logging.getLogger(__name__)
 
 async def compile_ahead(root: Process, modules: Mapping[str, bytes]) -> None:
     """Fill the cache for modules that a sandbox is about to install, as its first command would."""
+    from wetware.host.subprocesses import SandboxLinker  # slow to import
+
     with contextlib.suppress(WetwareError, OSError):  # their first use tries again, and reports the error
         check_sizes([*map(len, modules.values())], root.fiber.limits.module_size)
         if (loader := root.executor.loader) is not None:

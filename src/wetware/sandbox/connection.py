@@ -12,7 +12,6 @@ from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
 from wetware.sandbox.running import start_task
-from wetware.schema.sandbox_capnp import Sandbox
 from wetware.wasm.sandbox_access import bytes_of
 
 if TYPE_CHECKING:
@@ -61,6 +60,8 @@ class Connection:
     _node: _RemoteNode | None = None
 
     def __init__(self, meter: StepMeter, ended: Callable[[], Awaitable[ExitReason]]) -> None:
+        from wetware.schema.sandbox_capnp import Sandbox  # the schemas are slow to import
+
         self.meter = meter
         self._ended = ended
         process = cast("Process | _RemoteProcess", meter.process)

@@ -35,7 +35,6 @@ from wetware.sandbox.guest_protocol import GuestProtocol, request_of
 from wetware.sandbox.interpreter_spec import CREATION_ONLY_ARGUMENTS, InterpreterSpec, expiry_time
 from wetware.sandbox.running import streaming
 from wetware.sandbox.session.launcher import Launcher, Origin
-from wetware.sandbox.session.local_name import LocalName
 from wetware.sandbox.session.owner import SessionOwner
 from wetware.sandbox.session.place import MemoryPlace, Place
 from wetware.sandbox.typed_runs import typed_request, typed_result
@@ -386,7 +385,7 @@ def interpreter(
     start: Start | None,
     keep: str | None,
     expires: float | str | None,
-    name_type: Callable[[Spawner, str, float | str | None], Place] = LocalName,
+    name_type: Callable[[Spawner, str, float | str | None], Place] | None = None,
 ) -> Interpreter:
     """Create the interpreter for `Node.interpreter`. Raises `LocalError` for conflicting arguments."""
     if keep is None:
@@ -398,4 +397,7 @@ def interpreter(
     if start is not None:
         raise LocalError("cannot use both `keep` and `start`: `keep` already names the session to resume")
     expiry_time(expires)  # an error that waited for the first save would lose the session
-    return Interpreter(node, idle, spec, place_on=lambda each: name_type(each, keep, expires))
+    from wetware.sandbox.session.local_name import LocalName  # only a named session needs the blob store
+
+    place_type = name_type or LocalName
+    return Interpreter(node, idle, spec, place_on=lambda each: place_type(each, keep, expires))

@@ -13,7 +13,6 @@ Invariants:
 from __future__ import annotations
 
 from functools import cache
-from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import OLD_SWITCHES
@@ -179,6 +178,8 @@ def resume_source(
 @cache
 def background_work_source() -> str:
     """Return source that adds `guest/background_work.py` to an interpreter of formats 5 to 7."""
+    from importlib.resources import files  # slow to import
+
     source = files("wetware").joinpath("guest/background_work.py").read_text(encoding="utf-8")
     source, name = f"{source}threads.prepare_snapshot = prepare_snapshot\n", _BACKGROUND_WORK
     module = f"{_MODULES}.setdefault({name!r}, {_MODULES}['types'].ModuleType({name!r}))"

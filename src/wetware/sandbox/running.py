@@ -15,9 +15,9 @@ import asyncio
 import codecs
 import contextlib
 import inspect
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
+from wetware.base.records import record
 from wetware.base.steps import POLL_INTERVAL_SECONDS, Place, UnfinishedError, briefly
 from wetware.errors import BrokenError, LocalError
 from wetware.host.process import Process
@@ -52,7 +52,7 @@ SHORT_RUN_SECONDS: Final = 0.02
 """The time within which most runs finish. Such runs are read in one call, without creating tasks."""
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class EndedRun:
     """A run that finished before the remote node had responded to the spawn request.
 

@@ -36,6 +36,11 @@ class Spawner(Protocol):
         return {}
 
     @property
+    def has_local_sessions(self) -> bool:
+        """Whether its processes and `sessions` are those of a `Node` in this program."""
+        return False
+
+    @property
     def sessions(self) -> Sessions: ...
 
     async def run(self, source: str, /, **spec: Unpack[RunSpec]) -> Result: ...

@@ -12,7 +12,6 @@ from wetware.errors import WetwareError
 from wetware.host.run_clock import elapsed_cap
 from wetware.process.reasons import DEADLINE, NODE_CPU, Limit
 from wetware.sandbox.step_limits import expire
-from wetware.schema.sandbox_capnp import Sandbox
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
@@ -66,6 +65,8 @@ async def remote_time(sandbox: Callable[[], Client], seconds: float, granted: It
 
 async def _starves(sandbox: Callable[[], Client], seconds: float) -> bool:
     """Wait until a process has had some time. Return True if the bound on elapsed time comes first."""
+    from wetware.schema.sandbox_capnp import Sandbox  # the schemas are slow to import
+
     loop = asyncio.get_running_loop()
     began = loop.time()
     try:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import logging
 import sys
-from importlib.abc import MetaPathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -54,7 +53,7 @@ def check_installation_unchanged() -> None:
     raise InstallationReplacedError(message)
 
 
-class _ImportGuard(MetaPathFinder):
+class _ImportGuard:
     """An import hook that prevents modules from different versions from being mixed."""
 
     def find_spec(

@@ -13,7 +13,7 @@ import asyncio
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol, cast
 
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
@@ -27,6 +27,7 @@ from wetware.sandbox.replies import encode_request
 from wetware.sandbox.result import replaced
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
 from wetware.sandbox.running import wait_for_delivery
+from wetware.sandbox.snapshots.current_files import LocalFiles, reader_of_files
 from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS
 from wetware.sandbox.tracing import traced_snippet
 
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from wetware.base.snippet_request import Request
+    from wetware.host.process import Process
     from wetware.sandbox.call_places import CallPlace
     from wetware.sandbox.connection import Connection
     from wetware.sandbox.installer import Installer
@@ -145,6 +147,9 @@ class RunningInterpreter:
 
     async def keep_files(self, start: SavedSession | None) -> CurrentFiles:
         """Make the files outlive the process. See `Sessions.keep_files`."""
+        if start is None and self.node.has_local_sessions:  # `sessions` would load all features and the blobs
+            process = cast("Process", self.steps.process)
+            return LocalFiles(await reader_of_files(process, None), None, self.limits, process.entry)
         return await self.node.sessions.keep_files(self.steps.process, start, self.limits)
 
     async def wait_for_files(self) -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.errors import LocalError
 from wetware.process.reasons import RESTART
+from wetware.sandbox.snapshots.loaded_session import with_files
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.files.saved_files import NO_FILES, UNLINKED
 from wetware.wasm.python.program import PythonProgram
@@ -19,8 +20,8 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.process.entry import Entry
+    from wetware.sandbox.snapshots.loaded_session import LoadedSession
     from wetware.sandbox.snapshots.saved import SavedSession, SessionLimits
-    from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.wasm.component.handles import Handles
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.files.saved_files import SavedFiles
@@ -82,14 +83,13 @@ class LocalFiles:
 
     def __init__(
         self,
-        store: SessionStore,
         read: Callable[[], Awaitable[SavedFiles]],
         saved: LoadedSession | None,
         limits: SessionLimits,
         process: Entry,
     ) -> None:
         self._process = process
-        self._store, self._read, self.saved, self._limits = store, read, saved, limits
+        self._read, self.saved, self._limits = read, saved, limits
 
     async def snapshot(self) -> LoadedSession:
         """See `CurrentFiles`. This also works while the process runs."""
@@ -101,7 +101,7 @@ class LocalFiles:
             # Newer files may have taken the place of the unlinked ones, and the session must still start.
             if saved.size + await asyncio.to_thread(whole.weight) <= self._limits.whole.memory * 3 // 4:
                 files = whole
-        snapshot = self._store.with_files(saved, files, self._limits.whole)
+        snapshot = with_files(saved, files, self._limits.whole)
         snapshot.step_limits = self._limits.step
         return snapshot
 

@@ -6,12 +6,11 @@ async with node.interpreter(start=saved) as other: ...
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from wetware.base.limit_table import resolve
 from wetware.errors import LocalError
 from wetware.sandbox.core.losses import Kept
-from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
+    from wetware.services.blobs.core.blob_cid import BlobCid
 
 __all__ = ["CurrentFiles", "NameInUseError", "SavedSession", "SessionLimits", "Sessions", "Start", "kept_in"]
 
@@ -85,7 +85,7 @@ def _above_saved(name: str, _wanted: float, saved: float) -> LocalError:
     return LocalError(f"the saved session has {name}={saved}, and this limit can only be lowered")
 
 
-Start = SavedSession | BlobCid | str
+Start: TypeAlias = "SavedSession | BlobCid | str"
 """A saved session, or its CID."""
 
 

@@ -33,6 +33,7 @@ from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.host.installed_code import with_saved_modules
 from wetware.sandbox.snapshots.current_files import LocalFiles, reader_of_files
 from wetware.sandbox.snapshots.file_packs import PackedFiles, pack_files
+from wetware.sandbox.snapshots.loaded_session import LoadedSession, with_files
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.sandbox.snapshots.session_files import SessionFiles
 from wetware.sandbox.snapshots.session_index import SessionIndex
@@ -68,7 +69,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
     from pathlib import Path
 
-    from wetware.base.limit_table import Values
     from wetware.host.process import Process
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.snapshots.saved import SessionLimits, Start
@@ -103,34 +103,6 @@ MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
 """How much a function's state may grow in one turn while its account is over its blob quota."""
 QUIESCE_TIMEOUT_SECONDS: Final = 15.0
 """How long an interpreter may take to become idle for a snapshot."""
-
-
-class LoadedSession(SavedSession):
-    """A saved session whose state is loaded in this process.
-
-    Attributes:
-        state: The interpreter state; None if it has only files.
-        files: Its files.
-        blob: Its blob, if it has been stored.
-    """
-
-    __slots__ = ("__weakref__", "blob", "files", "state")
-
-    def __init__(
-        self,
-        state: ProcessSnapshot | SavedFiles,
-        limits: Limits,
-        blob: SessionBlob | None = None,
-        cid: BlobCid | None = None,
-        *,
-        files_are_newer: bool = False,
-        step_limits: Values | None = None,
-    ) -> None:
-        self.state = None if isinstance(state, SavedFiles) else state
-        self.files: SavedFiles = state if isinstance(state, SavedFiles) else state.files
-        super().__init__(limits, self.state.image.size if self.state else 0, blob.cid if blob else cid)
-        self.blob, self.files_are_newer = blob, files_are_newer or self.state is None
-        self.step_limits = step_limits
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,13 +205,9 @@ class SessionStore:
             start = await self.open(start.cid)
         replacement = None if start is None or start.has_memory else start.files
         read = await reader_of_files(cast("Process", process), replacement)
-        return LocalFiles(self, read, start, limits, cast("Process", process).entry)
+        return LocalFiles(read, start, limits, cast("Process", process).entry)
 
-    def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
-        """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""
-        assert saved is None or isinstance(saved, LoadedSession)  # it was captured or opened on this node
-        state = files if saved is None or saved.state is None else replace(saved.state, files=files)
-        return LoadedSession(state, limits, files_are_newer=True)
+    with_files = staticmethod(with_files)
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

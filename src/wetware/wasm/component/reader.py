@@ -13,9 +13,9 @@ Source: the component model's binary format (github.com/WebAssembly/component-mo
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import Final
 
+from wetware.base.records import field, record
 from wetware.wasm.component.instantiations import COMPONENT_SORT, MODULE_SORT, Cost, Instantiations, read_sort
 from wetware.wasm.loading.binary import Buffer, Cursor, MalformedModuleError, byte_view
 from wetware.wasm.loading.module import ModuleKind, ModuleTooLargeError, kind_of, read_module
@@ -39,7 +39,7 @@ _LAST_SECTION: Final = 12
 _SORT_NAMES: Final = ("core", "function", "value", "type", "component", "instance")
 
 
-@dataclass(slots=True)
+@record(slots=True)
 class ComponentInfo:
     """The declarations of a component.
 

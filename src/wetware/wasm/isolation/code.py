@@ -221,7 +221,6 @@ class WorkerCodeCache:
         self._code_by_cid: OrderedDict[tuple[Cid, Cid | None], WorkerCode] = OrderedDict()
         self._compilations: SharedLoads[WorkerCode] = SharedLoads()
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
-        self._standard_cid: Cid | None = None
         self._compiler_files: OwnedFile | None = None
 
     async def get_or_compile(self, program: Program) -> WorkerCode:
@@ -275,20 +274,6 @@ class WorkerCodeCache:
         program = await self._interpreted[1].load(source)
         return program.recipe, await asyncio.to_thread(program.module.serialize)
 
-    async def _shell_programs(self) -> dict[bytes, IO[bytes]]:
-        """Return the recipes and code of the shell package, which a confined worker could not load."""
-        from wetware.wasm.python.command_files import shell_commands
-
-        found = {}
-        for path in sorted(set(shell_commands().values())):
-            try:
-                recipe, file = await self._commands().for_worker(path)
-            except (WetwareError, OSError) as error:  # Python programs still run
-                _log.warning("isolated processes cannot run %s: %s", path.name, error)
-            else:
-                found[pickle.dumps((path.name, recipe))] = file
-        return found
-
     async def _compile_and_cache(self, program: Program) -> WorkerCode:
         made = await (
             self._core_module_worker_code(program)
@@ -326,13 +311,12 @@ class WorkerCodeCache:
     async def _component_worker_code(self, program: Program) -> WorkerCode:
         from wetware.wasm.component.program import ComponentProgram
         from wetware.wasm.isolation.sealed_files import seal_files
+        from wetware.wasm.isolation.shell_code import shell_programs
         from wetware.wasm.python.program import PythonProgram
-        from wetware.wasm.python.runner import cid_of, sources
+        from wetware.wasm.python.runner import is_standard
 
         command = program.engine.command
         if isinstance(program, PythonProgram):
-            if self._standard_cid is None:
-                self._standard_cid = await asyncio.to_thread(lambda: cid_of(sources()))
             if (sealed := self._sealed.get(program.cid)) is None:
                 sealed = self._sealed[program.cid] = await asyncio.to_thread(
                     seal_files, program.files.encoded
@@ -348,7 +332,7 @@ class WorkerCodeCache:
                     for cid, code in codes.items()
                 ]
                 self._compile_in_background(runner)
-            self._shell = self._shell or asyncio.create_task(self._shell_programs())
+            self._shell = self._shell or asyncio.create_task(shell_programs(self._compiler, self._commands))
             shell = await self._shell
             file, *modules = files
             image = runner.parts.image
@@ -365,7 +349,7 @@ class WorkerCodeCache:
             ).with_recipe(lambda _memory: python, sealed)
             made.interpreter = interpreter
             made.source_bytes = sum(len(name) + len(content) for name, content in program.files.encoded)
-            if runner.cid == self._standard_cid:  # a hash, which an interpreter from a user cannot match
+            if is_standard(runner):
                 made.standard_interpreter = interpreter
             return made
         if isinstance(program, ComponentProgram):
@@ -395,16 +379,17 @@ class WorkerCodeCache:
     def _compile_in_background(self, runner: Runner) -> None:
         """Compile an interpreter for workers in the background, for use by later processes."""
         from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
+        from wetware.wasm.python.runner import is_standard
 
         cid = runner.parts.code
         if self._compiler.cache is None or cid in self._background_compilations:
             return
         pending = sum(not task.done() for task in self._background_compilations.values())
-        if pending >= MAX_BACKGROUND_COMPILATIONS and runner.cid != self._standard_cid:
+        if pending >= MAX_BACKGROUND_COMPILATIONS and not is_standard(runner):
             return  # each one that finishes empties the cache, so a later spawn tries again
 
         async def compile_() -> None:
-            if runner.cid == self._standard_cid:
+            if is_standard(runner):
                 from_elsewhere.set(False)  # this task compiles our own code, whichever account spawned first
             await asyncio.sleep(RECOMPILE_DELAY_SECONDS)  # a short program would drop the work at its exit
             await self._compile_interpreter(runner, background=True)

@@ -5,12 +5,12 @@ Each stream has its own window, so one that nobody reads delays no other.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
 from typing import TYPE_CHECKING
 
+from wetware.wasm.event_loop import running_loop
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, ToWorker
 from wetware.wasm.wasi.abi import FILETYPE_UNKNOWN
@@ -101,7 +101,7 @@ class NodeStream:
         output: Output | None,
     ) -> None:
         self._number, self._send, self._source, self._output = number, send, source, output
-        self._loop = asyncio.get_running_loop()
+        self._loop = running_loop()
         self._unwritten = bytearray()
         self._is_asked = self._is_closing = False
         self.received = self.delivered = self._confirmed = 0

@@ -12,7 +12,6 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import fcntl
 import pickle
@@ -23,6 +22,7 @@ import time
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.process.reasons import ExitReason, Trapped
+from wetware.wasm.event_loop import new_event, running_loop
 from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
 from wetware.wasm.files.tree_changes import SNAPSHOT, FilesBuilder
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
@@ -104,7 +104,7 @@ class FileMirror:
         connection.setblocking(False)
         self.is_kept = self.awaits_snapshot = False
         self._guest: _Guest | None = guest
-        self._socket, self._loop = connection, asyncio.get_running_loop()
+        self._socket, self._loop = connection, running_loop()
         self._builder, self._parser = FilesBuilder(start or NO_FILES), MessageParser()
         self._limit = self._room = guest.limits.memory + _SLACK_BYTES
         self._received = self._handled = self._charged = self._uncharged_ns = 0
@@ -198,7 +198,7 @@ class FileMirror:
 
     async def read(self) -> SavedFiles:
         """Return the files, with all changes that the worker has sent. This never waits for the worker."""
-        is_current = asyncio.Event()
+        is_current = new_event()
         self._after_sent_changes(is_current.set)
         await is_current.wait()
         return self._builder.files

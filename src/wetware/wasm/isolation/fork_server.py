@@ -30,7 +30,6 @@ from typing import TYPE_CHECKING
 
 from wetware.base.linux import die_with_parent, pidfd_open
 from wetware.errors import LocalError
-from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
 from wetware.wasm.isolation.records import FORK_FOR_COMPONENTS, PRELOAD, STILL_RUNNING, WORKER_STATUS_RECORD
 
 if TYPE_CHECKING:
@@ -41,7 +40,7 @@ __all__ = ["main"]
 
 def main() -> None:
     """Fork workers until the node is gone."""
-    import_asyncio_without_tls()
+    gc.disable()  # until `_freeze_heap`: what it loads stays in use
     from wetware.wasm.isolation import worker  # noqa: F401 - for the workers
     from wetware.wasm.isolation.messages import MAX_DESCRIPTORS
     from wetware.wasm.isolation.recipes import Engines
@@ -79,6 +78,7 @@ def main() -> None:
             if kind == PRELOAD:
                 continue
             if kind == FORK_FOR_COMPONENTS and not complete:
+                gc.disable()
                 engines.commands()  # and with them, the engine for components
                 _freeze_heap()
                 complete = True
@@ -143,8 +143,8 @@ def _freeze_heap() -> None:
 
     Otherwise the garbage collector would write to their memory pages in every worker.
     """
-    gc.collect()
     gc.freeze()
+    gc.enable()
 
 
 def _reap_workers(node: socket.socket, numbers: dict[int, int]) -> None:

@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import os
 import struct
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.records import record
 from wetware.errors import LocalError
 from wetware.wasm.engine import Component, Module
 from wetware.wasm.isolation.messages import MessageError
@@ -76,7 +77,7 @@ def decode_modules(request: bytearray) -> dict[str, bytes]:
     return modules
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class LateInterpreter:
     """What a worker needs besides the parts that follow.
 

@@ -14,9 +14,9 @@ from __future__ import annotations
 
 import os
 import pickle
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
+from wetware.base.records import record
 from wetware.wasm.engine import Engine
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
@@ -161,7 +161,7 @@ class Engines:
         return self._components[command]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class CoreModuleRecipe:
     """What a worker needs, besides the compiled code, to create the `Program` for a core Wasm module.
 
@@ -182,7 +182,7 @@ class CoreModuleRecipe:
         return CoreModuleProgram(*parts, lambda _memory: self.budget)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ComponentRecipe:
     """The information that a worker needs to rebuild a component's program from native code.
 
@@ -206,7 +206,7 @@ class ComponentRecipe:
         return ComponentProgram(engine, linkage, BytecodeCache(), component, cid, size, self.info)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class InterpreterRecipe:
     """The information that is needed to load a Python interpreter from its native code and memory image.
 
@@ -262,7 +262,7 @@ class InterpreterRecipe:
         return Runner(name, linkage, component, modules, parts, interfaces)
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class PythonRecipe:
     """The information that a worker needs to rebuild a Python program.
 
@@ -297,7 +297,7 @@ class PythonRecipe:
         return program
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class PreloaderRecipe:
     """The information that a worker needs to import a program's modules in advance (`image_transfer.py`).
 
@@ -324,7 +324,7 @@ class PreloaderRecipe:
         return IsolatedPreloader(program, self.imports, self.home, files[-1])
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ResumedProgramRecipe:
     """The information that a worker needs to rebuild a Python program that resumes from a snapshot.
 
@@ -366,7 +366,7 @@ class ResumedProgramRecipe:
         return ResumedProgram(ProcessSnapshot(program, self.name, content, NO_FILES, self.clock, self.cpu_ns))
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class InstalledModulesRecipe:
     """A Python program, and a second interpreter with the native modules that its files have.
 

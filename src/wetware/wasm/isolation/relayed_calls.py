@@ -12,15 +12,16 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import struct
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.wasm.caller import ObjectCalls
+from wetware.wasm.event_loop import running_loop
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 
 if TYPE_CHECKING:
+    import asyncio
     from collections.abc import Collection
 
     from wetware.wasm.isolation.streams import Link
@@ -118,7 +119,7 @@ class CallServer:
             return True
         # A cancelled call keeps its slot for a while, which the worker cannot know.
         self.close()
-        self._retry = asyncio.get_running_loop().call_later(_RETRY_SECONDS, waker.wake)
+        self._retry = running_loop().call_later(_RETRY_SECONDS, waker.wake)
         return False
 
     def cancel(self, waker: Waker, number: int) -> None:

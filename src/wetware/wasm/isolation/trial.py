@@ -9,7 +9,6 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
@@ -19,6 +18,7 @@ import socket
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.errors import InternalError, LocalError
+from wetware.wasm.event_loop import new_event
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import START_TASK, Task, encode_message
 from wetware.wasm.limits import DEFAULT_LIMITS
@@ -67,7 +67,7 @@ class Trial:
 
     def __init__(self) -> None:
         self.worker: Worker | None = None
-        self.ended = asyncio.Event()
+        self.ended = new_event()
         self.has_passed, self.refusal = False, ""
 
     def run_in_worker(self, worker: Worker) -> None:

@@ -145,6 +145,9 @@ class Workers:
             self._memory.release(worker.held_bytes)
             worker.close()
         self._components |= guest.program.is_component
+        if (code := guest._code) is not None and self._preload_interpreter(code):  # noqa: SLF001 - of this package
+            while self._idle:  # forking new ones is cheaper than loading the interpreter in each of these
+                self._idle.pop().close()
         self._waiting.append(guest)
         self._loop.call_soon(self._assign_workers)
 
@@ -184,12 +187,12 @@ class Workers:
         pool._preload_interpreter(code)
         return pool
 
-    def _preload_interpreter(self, code: WorkerCode) -> None:
+    def _preload_interpreter(self, code: WorkerCode) -> bool:
+        """Make later workers start with a program's interpreter. Return True if that is a change."""
         recipe = code.interpreter if self._dedicated is None else code.standard_interpreter
-        if self._server is not None and recipe is not None:
-            self._server.preload_interpreter(recipe, code.files)
         if code.interpreter is not None:  # only now, so that these workers inherit the interpreter
             self._spare_count = max(SPARE_WORKERS, self._standby)
+        return bool(self._server and recipe and self._server.preload_interpreter(recipe, code.files))
 
     def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
@@ -376,17 +379,18 @@ class _ForkServer:
         """
         self._socket.send(bytes([FORK_FOR_COMPONENTS if components else FORK]) * count)
 
-    def preload_interpreter(self, recipe: InterpreterRecipe, files: list[int]) -> None:
-        """Make later workers start with an interpreter loaded."""
+    def preload_interpreter(self, recipe: InterpreterRecipe, files: list[int]) -> bool:
+        """Make later workers start with an interpreter loaded. Return True if that is a change."""
         # Only faster code replaces the preloaded code. Otherwise two programs could alternate forever.
         if (rank := (recipe.worker, recipe.command)) <= self._preloaded_rank:
-            return
+            return False
         # After a failure, workers load the interpreter themselves, and the next guest tries again.
         with contextlib.suppress(OSError), os.fdopen(memfd_create("ww-recipe"), "w+b") as file:
             pickle.dump(recipe, file)
             file.seek(0)
             socket.send_fds(self._socket, [bytes([PRELOAD])], [file.fileno(), *files])
             self._preloaded_rank = rank
+        return self._preloaded_rank == rank
 
     def _on_readable(self) -> None:
         while True:

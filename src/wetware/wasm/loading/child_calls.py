@@ -25,7 +25,17 @@ __all__ = ["CALL_FUNCTION", "code_version", "encode_call", "read_result", "run_c
 
 CALL_FUNCTION: Final = f"{__name__}:run_call"
 
-_CODE_FOLDERS: Final = ("", "component", "linking", "loading", "posix/calls", "python", "wasi", "wasi2")
+_CODE_FOLDERS: Final = (
+    "",
+    "component",
+    "linking",
+    "loading",
+    "posix",
+    "posix/calls",
+    "python",
+    "wasi",
+    "wasi2",
+)
 
 
 def encode_call(call: Callable[[], object]) -> tuple[bytes, list[int]]:

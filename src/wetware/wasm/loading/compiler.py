@@ -194,7 +194,7 @@ class Compiler:
         if self.cache is None:
             return None
         return await _to_thread_uninterrupted(
-            self.cache.load, self._cache_key(cid), partial(_load_and_measure, self._engine.load_component)
+            self.cache.load, self.cache_key(cid), partial(_load_and_measure, self._engine.load_component)
         )
 
     async def cached_module(self, cid: Cid) -> Module | None:
@@ -202,7 +202,7 @@ class Compiler:
         if self.cache is None:
             return None
         return await _to_thread_uninterrupted(
-            self.cache.load, self._cache_key(cid, core=True), partial(_load_and_measure, self._engine.load)
+            self.cache.load, self.cache_key(cid, core=True), partial(_load_and_measure, self._engine.load)
         )
 
     async def load_module(self, path: Path) -> Module | None:
@@ -238,7 +238,7 @@ class Compiler:
         if self.cache is None:
             return None
         for atomics in (True, False):  # the code of earlier releases still loads
-            key = self._cache_key(cid, core=core, worker=True, atomics=atomics)
+            key = self.cache_key(cid, core=core, worker=True, atomics=atomics)
             if (kept := await _to_thread_uninterrupted(self.cache.load, key, _open_binary)) is not None:
                 return cast("IO[bytes]", kept)
         return None
@@ -256,7 +256,7 @@ class Compiler:
     async def cached_native_code(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
         """Return an open file with the native code of `code`, taken from the cache or else serialized now."""
         if self.cache is not None:
-            key = self._cache_key(cid, core=isinstance(code, Module), engine=engine)
+            key = self.cache_key(cid, core=isinstance(code, Module), engine=engine)
             kept: IO[bytes] | None = await _to_thread_uninterrupted(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
@@ -273,7 +273,7 @@ class Compiler:
         """Return the approximate completed fraction of the current compilation, or None if unknown."""
         return None if self._processes is None else self._processes.progress
 
-    def _cache_key(
+    def cache_key(
         self,
         cid: Cid,
         *,
@@ -282,6 +282,7 @@ class Compiler:
         engine: Engine | None = None,
         atomics: bool = True,
     ) -> str:
+        """Return the name of a cache entry that is valid only for this engine and machine."""
         configured = configuration(worker=worker, command=(engine or self._engine).command)
         if worker and atomics:  # 0.2.0 rejects this code, and replaces only entries that its node loads
             configured += " atomics=1"
@@ -310,7 +311,7 @@ class Compiler:
         code_bytes: int = 0,
         background: bool = False,
     ) -> _Code:
-        key, load = self._cache_key(cid, core=core, worker=worker), partial(_load_and_measure, load)
+        key, load = self.cache_key(cid, core=core, worker=worker), partial(_load_and_measure, load)
         if self.cache is not None:
             if here is not None:  # any other program, however short, can have 500 MB of code to verify
                 kept = self.cache.load(key, load)

@@ -39,13 +39,17 @@ MAX_CACHED_CODE_BYTES: Final = 256 << 20
 
 
 class CommandLoader:
-    """The subprocess programs of one node. Use it on the event loop."""
+    """The subprocess programs of one node. Use it on the event loop.
+
+    Attributes:
+        packaged_code: The installed native code of the loaded programs that use it.
+    """
 
     def __init__(self, engine: Engine, compiler: Compiler) -> None:
         self._engine = CommandEngine(engine)
         self._compiler = compiler.create_interpreter_compiler(self._engine.engine)
         self._installed: dict[Path, CommandProgram] = {}
-        self._packaged_code: dict[Cid, Path] = {}
+        self.packaged_code: dict[Cid, Path] = {}
         self._installed_loads: dict[Path, asyncio.Task[CommandProgram]] = {}
         self._cached: OrderedDict[Cid, CommandProgram] = OrderedDict()
         self._loads: SharedLoads[CommandProgram] = SharedLoads()
@@ -73,8 +77,8 @@ class CommandLoader:
     async def for_worker(self, source: bytes | Path) -> tuple[CommandRecipe, IO[bytes]]:
         """Like `load`, but return a recipe and a file of native code for the `NODE` configuration."""
         program = await self.load(source)
-        if program.cid in self._packaged_code:  # serializing it again would copy tens of megabytes
-            return program.recipe, self._packaged_code[program.cid].open("rb")
+        if program.cid in self.packaged_code:  # serializing it again would copy tens of megabytes
+            return program.recipe, self.packaged_code[program.cid].open("rb")
         return program.recipe, await self._compiler.cached_native_code(
             program.cid, program.module, program.engine
         )
@@ -125,7 +129,7 @@ class CommandLoader:
             summary = await self._compiler.call(inspect, cache_as=cid)
         module = None if packaged is None else await self._compiler.load_module(packaged)
         if packaged is not None and module is not None:
-            self._packaged_code[cid] = packaged
+            self.packaged_code[cid] = packaged
         module = module or await self._compiler.compile(cid, source, summary.core)
         return CommandProgram(self._engine, CommandRecipe(cid.binary, len(source), summary), module)
 

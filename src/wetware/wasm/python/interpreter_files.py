@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.component.fusing import merge_core_modules
 from wetware.wasm.component.image import split_data_segments
@@ -33,7 +33,6 @@ from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import LinkAddresses
 from wetware.wasm.loading.types import PAGE_SIZE, MemoryType, TableType
 from wetware.wasm.memory.dirty_pages import OwnedFile
-from wetware.wasm.memory.image_memory import MemoryImage
 from wetware.wasm.python import data_package
 from wetware.wasm.python.c_stack import make_stack_growable
 from wetware.wasm.python.core_module import CoreModule
@@ -43,6 +42,7 @@ from wetware.wasm.python.interpreter_addresses import (
     find_gil,
     find_interpreter_addresses,
 )
+from wetware.wasm.python.interpreter_manifest import read_interpreter_files
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
 from wetware.wasm.python.optimized_functions import use_optimized_functions
 from wetware.wasm.python.password_hashes import add_password_hashes
@@ -62,7 +62,6 @@ __all__ = [
 
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
-_MAX_MANIFEST_BYTES: Final = 4 << 20
 
 
 def write_atomically(path: Path, content: bytes | bytearray) -> None:
@@ -189,27 +188,3 @@ def _link(
         TableType("funcref", linked.table, table.maximum) if table is largest else table for table in tables
     ]
     return _write_metadata(write, linked.component, memories, tables, landmarks.with_native_modules(content))
-
-
-def _parse_limits(low: object, high: object) -> tuple[int, int | None]:
-    return int(str(low)), None if high is None else int(str(high))
-
-
-def read_interpreter_files(path: Path) -> InterpreterParts | None:
-    """Read the parts of an interpreter. Return None if any is missing."""
-    try:
-        with path.with_suffix(".json").open("rb") as file:  # the compiler process may have written it
-            note = json.loads(file.read(_MAX_MANIFEST_BYTES))
-        memories = [MemoryType(*_parse_limits(low, high)) for low, high in note["memories"]]
-        tables = [TableType("funcref", *_parse_limits(low, high)) for low, high in note["tables"]]
-        modules = {str(name): Cid.parse(cid) for name, cid in note["modules"].items()}
-        image = MemoryImage(path.with_suffix(".image"))
-        if image.size != memories[0].minimum_bytes:  # the image is corrupt
-            return None
-        landmarks = InterpreterAddresses(*note["landmarks"])
-        size = int(note.get("instance_bytes") or read_component(path.read_bytes()).instance_bytes)
-        return InterpreterParts(
-            Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules, size
-        )
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError, LocalError):
-        return None

@@ -24,11 +24,10 @@ from typing import TYPE_CHECKING, Final
 from blake3 import blake3
 
 from wetware.errors import LocalError
-from wetware.wasm.linking.linked_component import linker_digest
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import runner
-from wetware.wasm.python.interpreter_files import SUFFIXES, prepare_linking, read_interpreter_files
+from wetware.wasm.python.interpreter_manifest import read_interpreter_files
 from wetware.wasm.python.wheels import is_library
 
 if TYPE_CHECKING:
@@ -95,6 +94,8 @@ def _tidy_cache(used: Path) -> None:
 
 
 def _linked_interpreter_cid(base: Path, libraries: Mapping[str, bytes]) -> Cid:
+    from wetware.wasm.linking.linked_component import linker_digest  # most programs need no linker
+
     hasher = blake3()
     for part in (
         base.stem.encode(),
@@ -109,6 +110,8 @@ async def _link(
     compiler: Compiler, base: Path, libraries: Mapping[str, bytes], path: Path
 ) -> CompilationUnits:
     """Write the files of an interpreter with native modules, and return the parts to compile."""
+    from wetware.wasm.python.interpreter_files import SUFFIXES, prepare_linking
+
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await compiler.call(partial(runner.read_compilation_units, OwnedFile(path)))

@@ -5,8 +5,9 @@ The fork server imports this module, but not those that build interpreters: ever
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
+
+from wetware.base.records import field, record
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 __all__ = ["InterpreterParts", "Runner"]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class InterpreterParts:
     """The parts of an interpreter other than its native code.
 

@@ -35,7 +35,6 @@ from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.memory.image_memory import MemoryImage, idle_memory_of
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.import_inputs import ImportInputs
-from wetware.wasm.python.interpreter_files import write_atomically
 from wetware.wasm.python.linked_interpreter import prune
 from wetware.wasm.python.module_code import code_cache_key
 from wetware.wasm.python.preloader import IMPORTS_FILE, UNUSABLE_MEMORY, PreloaderProgram
@@ -212,6 +211,7 @@ class PreloadedPrograms:
         self, program: PythonProgram, spawner: Spawner | None, path: Path
     ) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
+        from wetware.wasm.python.interpreter_files import write_atomically  # loads the linker
 
         def save(fiber: Guest) -> bool:
             idle_memory_of(fiber).write_to_path(path)

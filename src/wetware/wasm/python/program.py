@@ -23,11 +23,11 @@ Invariants:
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
 from wetware.base.installation import SHIPPED_WHEELS
+from wetware.base.records import record
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.files.file_nodes import (
@@ -98,7 +98,7 @@ _RESUME: Final = Export(["go-on"], Signature(result=_STATUS))
 _RUN_THREAD: Final = Export(["run-thread"], Signature((U32,)))
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class _StartState:
     """How a process starts: its name, its memory image, and the number of startup calls that it can skip."""
 

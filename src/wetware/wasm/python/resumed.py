@@ -11,9 +11,9 @@ Invariants:
 from __future__ import annotations
 
 import time
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from wetware.base.records import record
 from wetware.errors import LocalError
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
@@ -43,7 +43,7 @@ __all__ = [
 ]
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class ProcessSnapshot:
     """The state of a Python process between two calls.
 

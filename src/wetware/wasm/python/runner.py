@@ -9,6 +9,8 @@ Invariants:
 3. The runner's native code is found by the CIDs in its manifest (`interpreter_files.py`), either in the
    installed package (`packaged.py`) or in the cache of compiled programs.
 4. If several processes need the runner, one builds it and the others wait.
+
+Most processes only load the runner, so the modules that build it are imported late.
 """
 
 from __future__ import annotations
@@ -19,7 +21,6 @@ import logging
 import os
 import signal
 from functools import cache, partial
-from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -35,24 +36,23 @@ from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.component.linkage import check_import_types
 from wetware.wasm.engine import CODE_SUFFIX, Engine, InvalidModuleError
 from wetware.wasm.installation import check_installation_unchanged
-from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import REWRITE_VERSION
 from wetware.wasm.loading.turns import current_turn
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import data_package
-from wetware.wasm.python.interpreter_files import read_interpreter_files, write_interpreter_files
+from wetware.wasm.python.interpreter_manifest import read_interpreter_files
 from wetware.wasm.python.loaded_interpreter import Runner
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+    from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.engine import Component, Module
     from wetware.wasm.helper_process import Helper
     from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
-    from wetware.wasm.python.interpreter_files import InterpreterParts
+    from wetware.wasm.python.loaded_interpreter import InterpreterParts
 
 __all__ = [
     "OPTIMIZED_LIBRARY",
@@ -68,6 +68,7 @@ __all__ = [
     "how_to_install_builder",
     "is_interpreter_building",
     "is_interpreter_cached",
+    "is_standard",
     "load_cached",
     "load_if_ready",
     "load_or_build",
@@ -119,6 +120,8 @@ _LAYOUT_VERSION: Final = (
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
 """The runners that this process is building."""
+_standard: Final[set[Cid]] = set()
+"""The runners that this process has looked for by its own sources."""
 
 
 class MissingBuilderError(LocalError):
@@ -147,6 +150,8 @@ def is_interpreter_cached() -> bool:
 
 def how_to_install_builder() -> str:
     """Return the command that installs componentize-py, or "" if a supported version is installed."""
+    from importlib import metadata
+
     try:
         installed = metadata.version(_BUILDER_PACKAGE)
     except metadata.PackageNotFoundError:
@@ -163,6 +168,11 @@ def is_interpreter_building() -> bool:
     return bool(_building)
 
 
+def is_standard(runner: Runner) -> bool:
+    """Return whether a runner is wetware's own. Its CID is a hash, which that of a user's cannot match."""
+    return runner.cid in _standard
+
+
 async def load_or_build(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     """Return the guest interpreter from the installed package or the cache, or else build it.
 
@@ -172,6 +182,7 @@ async def load_or_build(compiler: Compiler, linkage: ComponentLinkage) -> Runner
     """
     files = await asyncio.to_thread(sources)
     cid = await asyncio.to_thread(cid_of, files)
+    _standard.add(cid)
     packaged = PACKAGED_INTERPRETER_DIRECTORY / f"{cid}.wasm"
     if (runner := await load_cached(compiler, linkage, cid, packaged)) is not None:
         return runner
@@ -182,6 +193,7 @@ async def load_or_build(compiler: Compiler, linkage: ComponentLinkage) -> Runner
 async def load_if_ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
     """Return the guest interpreter if it can be loaded without building or compiling, or else None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
+    _standard.add(cid)
     for path in (PACKAGED_INTERPRETER_DIRECTORY / f"{cid}.wasm", cache_path("runners", cid)):
         if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
             return runner
@@ -332,11 +344,15 @@ async def load_or_compile(
 
 def read_compilation_units(file: OwnedFile) -> CompilationUnits:
     """Split the interpreter in a file. Raises `OSError` or `LocalError`."""
+    from wetware.wasm.linking.units import split_into_compilation_units
+
     return split_into_compilation_units(file.read())
 
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
+    from wetware.wasm.python.interpreter_files import write_interpreter_files
+
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(read_compilation_units, OwnedFile(path))
@@ -383,20 +399,27 @@ async def cached_compilation_units(
 def sources() -> dict[str, bytes]:
     """Return the guest interpreter's source files, keyed by their paths in the builder's directory."""
     check_installation_unchanged()
-    found = {"app.py": _RUNNER_DIRECTORY / "app.py", "guest.wit": _RUNNER_DIRECTORY / "guest.wit"}
-    found["_optimized.cpython-314-wasm32-wasi.so"] = OPTIMIZED_LIBRARY  # the builder links files so named
-    for path in (
-        _PACKAGE_DIRECTORY / "__init__.py",
-        _PACKAGE_DIRECTORY / "_moved.py",
-        _PACKAGE_DIRECTORY / "errors.py",
-    ):
-        found[f"wetware/{path.name}"] = path
-    for room in _GUEST_SOURCE_PATHS:
-        place = _PACKAGE_DIRECTORY / room
-        for path in place.rglob("*.py") if place.is_dir() else (place,):
-            if path != _RUNNER_DIRECTORY / "app.py" and "__pycache__" not in path.parts:
-                found[f"wetware/{path.relative_to(_PACKAGE_DIRECTORY).as_posix()}"] = path
-    return {f"source/{name}": found[name].read_bytes() for name in sorted(found)}
+    app = f"{_RUNNER_DIRECTORY}/app.py"
+    found = {"app.py": app, "guest.wit": f"{_RUNNER_DIRECTORY}/guest.wit"}
+    found["_optimized.cpython-314-wasm32-wasi.so"] = str(OPTIMIZED_LIBRARY)  # the builder links such names
+    for room in ("__init__.py", "_moved.py", "errors.py", *_GUEST_SOURCE_PATHS):
+        for path in _python_files(f"{_PACKAGE_DIRECTORY}/{room}"):
+            if path != app:
+                found["wetware" + path.removeprefix(str(_PACKAGE_DIRECTORY))] = path
+    files = {}
+    for name in sorted(found):
+        with open(found[name], "rb", buffering=0) as file:  # noqa: PTH123 - a `Path` costs more than the read
+            files[f"source/{name}"] = file.read()
+    return files
+
+
+def _python_files(place: str) -> Iterator[str]:
+    """Yield the path of a Python file, or those of all below a folder."""
+    if place.endswith(".py"):
+        yield place
+    for folder, folders, names in os.walk(place):
+        folders[:] = [name for name in folders if name != "__pycache__"]
+        yield from (f"{folder}/{name}" for name in names if name.endswith(".py"))
 
 
 def cid_of(files: Mapping[str, bytes]) -> Cid:

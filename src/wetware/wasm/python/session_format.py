@@ -29,10 +29,10 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base.limit_table import LIMITS
+from wetware.base.records import record
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.files.file_tree import SavedFile
@@ -121,7 +121,7 @@ class PackList(NamedTuple):
         return self.live_bytes + _BYTES_PER_PART_OR_NAME * (self.names + sum(each for each, _ in self.packs))
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class SessionDescription:
     """The description of a saved session.
 

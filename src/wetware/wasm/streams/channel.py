@@ -14,7 +14,6 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import threading
@@ -23,10 +22,13 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import ClosedError, LocalError
 from wetware.wasm.buffers import copy_range
+from wetware.wasm.event_loop import is_running, running_loop
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
 
 if TYPE_CHECKING:
+    import asyncio
+
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["Channel", "Listener", "Reader", "Writer"]
@@ -356,7 +358,7 @@ class Channel:
     __slots__ = ("_closed", "_loop", "connected", "reader", "writer")
 
     def __init__(self, *, connected: bool = True, loop: asyncio.AbstractEventLoop | None = None) -> None:
-        self._loop = loop = loop or asyncio.get_running_loop()
+        self._loop = loop = loop or running_loop()
         self._closed = False
         self.connected = connected
         self.reader = Reader(loop)
@@ -454,7 +456,7 @@ class Channel:
 
 
 def _call_on_loop(loop: asyncio.AbstractEventLoop, callback: Callable[[], None]) -> None:
-    if asyncio._get_running_loop() is loop:  # noqa: SLF001 - documented
+    if is_running(loop):
         loop.call_soon(callback)
         return
     with contextlib.suppress(RuntimeError):  # the loop is closed

@@ -10,7 +10,6 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import errno
 import os
@@ -22,6 +21,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import BrokenError, ClosedError, LocalError
 from wetware.wasm.buffers import copy_range
+from wetware.wasm.event_loop import new_event, running_loop
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.streams.waker import waker_to_keep
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
@@ -127,16 +127,18 @@ class PipeInput:
     )
 
     def __init__(self) -> None:
+        import asyncio  # see `event_loop.py`
+
         self._lock = threading.Lock()
         self._buffer = bytearray()
         self._sealed = False  # the writer has closed its end
         self._guest_closed = False  # the guest has closed its end
         self._full = False  # a writer is waiting for space
         self._waiting: Waker | None = None
-        self._has_space = asyncio.Event()
+        self._has_space = new_event()
         self._turn = asyncio.Lock()
         self._writers = 0  # those that have the turn or wait for it
-        self._loop = asyncio.get_running_loop()
+        self._loop = running_loop()
 
     async def feed(self, content: bytes | memoryview) -> None:
         """See `InputWriter.write`."""
@@ -273,7 +275,7 @@ class InheritedInput:
     def __init__(self, descriptor: int = 0) -> None:
         self._descriptor = descriptor
         self._lock = threading.Lock()
-        self._loop = asyncio.get_running_loop()
+        self._loop = running_loop()
         self._watching: Waker | None = None
         self.closed = False
         try:

@@ -11,7 +11,6 @@ Invariants:
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import stat
@@ -26,11 +25,14 @@ from wetware.base.host_paths import open_host_path
 from wetware.base.lines import lines
 from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
+from wetware.wasm.event_loop import is_running, running_loop
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.streams.write_times import WRITE_TIMES_OFFSET, WriteTimes
 from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
+    import asyncio
+
     from wetware.wasm.streams.waker import Waker
 
 __all__ = [
@@ -118,7 +120,7 @@ class Capture:
 
     def __init__(self, capacity: int = CAPTURE_BUFFER_BYTES) -> None:
         self._lock = threading.Lock()
-        self._loop = asyncio.get_running_loop()
+        self._loop = running_loop()
         self._buffer = bytearray()
         self._capacity = capacity
         self._ended = False
@@ -167,7 +169,7 @@ class Capture:
         """
         if self._readers:
             readers, self._readers = self._readers, []
-            if asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
+            if is_running(self._loop):
                 _complete_futures(readers)
                 return
             with contextlib.suppress(RuntimeError):  # the loop is closed
@@ -234,7 +236,7 @@ class Capture:
                     return at, content, self._ended and at + len(content) == end
             try:
                 await waiter
-            except asyncio.CancelledError:
+            except BaseException:  # it is cancelled
                 with self._lock, contextlib.suppress(ValueError):  # a write may have removed it
                     self._readers.remove(waiter)
                 raise

@@ -21,10 +21,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
+from wetware.base.records import record
 from wetware.errors import LocalError, RemoteError
 from wetware.services.outbound.core.addresses import Address, parse_ip_literal, special_range_of, unwrap_ipv4
 from wetware.services.outbound.core.hosts import normalize_host, parse_port
@@ -40,7 +40,7 @@ class NotPermittedError(LocalError):
     """The capability does not permit this host, port or method. Only its creator can allow more."""
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Route:
     """The target of a permitted connection.
 
@@ -56,7 +56,7 @@ class Route:
     addresses: tuple[Address, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class Destination:
     """An entry of a network allow-list: a host pattern and its permitted ports.
 
@@ -162,7 +162,7 @@ def _split_host_port(text: str, whole: str) -> tuple[str, str]:
     return match[1], match[2] or ""
 
 
-@dataclass(frozen=True, slots=True)
+@record(frozen=True, slots=True)
 class AllowList:
     """The hosts and ports that a network capability may connect to.
 
