@@ -49,7 +49,7 @@ calls = [
     lambda: shown(os.fstat(file())), lambda: shown(os.stat(name())), lambda: shown(os.lstat(name())),
     lambda: os.ftruncate(file(), size()), lambda: os.fsync(file()), lambda: os.unlink(name()),
     lambda: os.pread(file(), 9, 3).hex(), lambda: os.pwrite(file(), b"at", 7),
-    lambda: os.rename(name(), name()),
+    lambda: os.preadv(file(), [bytearray(9)], 3), lambda: os.rename(name(), name()),
     lambda: os.symlink(name(), "link"), lambda: os.readlink(name()), lambda: os.mkdir("d"),
     lambda: files.append(os.dup(file())), lambda: os.close(files.pop(rng.randrange(len(files)))),
     lambda: [len(each) for each in select.select([file()], [file()], [], 0)], lambda: exchanged(b"x").hex(),

@@ -3,8 +3,10 @@
 import contextlib
 import ctypes
 import errno
+import fcntl
 import os
 import shutil
+import signal
 import threading
 
 import pytest
@@ -140,6 +142,25 @@ def test_random_calls_give_the_same_results_on_both_routes_and_stay_inside(tmp_p
         outcomes.append((calls, state_of(top)))
         use_walker(monkeypatch)
     assert outcomes[0] == outcomes[1]
+
+
+def test_walker_follows_a_bounded_length_of_links(tmp_path, monkeypatch):
+    use_walker(monkeypatch)
+    with granted_store(tmp_path) as store, store.lock:
+        for name, following in ("x", "y"), ("y", "z"), ("z", "a"):
+            (tmp_path / "w" / name).symlink_to("d/../" * 800 + following)
+        assert store.stat_at(3, 1, "y").filetype == abi.FILETYPE_REGULAR
+        assert error_of(store.stat_at, 3, 1, "x") == "loop"
+
+
+def test_file_with_a_lease_is_opened_once_that_is_given_up(store, tmp_path):
+    with (tmp_path / "w/a").open() as leased:
+        before = signal.signal(signal.SIGIO, lambda *_: fcntl.fcntl(leased, fcntl.F_SETLEASE, fcntl.F_UNLCK))
+        try:
+            fcntl.fcntl(leased, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            assert store.write(store.open(3, 1, "a", 0, read=False, write=True), b"new", 0) == 3
+        finally:
+            signal.signal(signal.SIGIO, before)
 
 
 def test_walker_follows_no_link_that_replaces_an_entry_after_its_lookup(tmp_path, monkeypatch):

@@ -94,7 +94,7 @@ def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) 
     """Return whether a file may be accessed. Even root can execute only files with an execute bit."""
     if not _wasi_access(path, mode, dir_fd=dir_fd, **options):
         return False
-    needed = (mode & (os.R_OK | os.W_OK)) << 6 if host.IN_SUBPROCESS else 0  # `wasi2/tree_permissions.py`
+    needed = (mode & (os.R_OK | os.W_OK)) << 6 if host.IN_SUBPROCESS else 0  # `files/tree_permissions.py`
     if not (needed or mode & (os.W_OK | os.X_OK)):
         return True
     found = os.stat(path, dir_fd=dir_fd, follow_symlinks=options.get("follow_symlinks", True)).st_mode

@@ -13,7 +13,7 @@ Invariants:
 4. One call fetches both the status and the hash of a file, and the second half is *kept* for libc's next
    question. So is the description of a file that was just opened, and the hash of a listed one.
 5. Before any other host call, `settle` sends the pending offset and forgets what is kept. Threads switch,
-   snapshots are taken and other processes are heard from only in such calls, so nothing can see stale state.
+   snippets end and other processes are heard from only in such calls, so nothing can see stale state.
 
 Source: wasi-libc, `libc-bottom-half/sources/file.c`, `file_utils.c`, `readdir.c` and `fstatat.c`.
 """
@@ -36,8 +36,8 @@ from wetware.wasm.wasi2.interfaces import THREADS_INTERFACE, base_name
 from wetware.wasm.wasi2.memory_calls import (
     ENTRY_HEADER,
     HASH_WORDS,
-    MAX_LINK_BYTES,
     MAX_LISTED_BYTES,
+    MAX_TARGET_BYTES,
     OPERATIONS,
     REQUEST,
     STATUS_WORDS,
@@ -209,11 +209,12 @@ _FUNCTIONS: Final = {
     f"{_DESCRIPTOR}unlink-file-at": _or_ordinary(_is_declined("unlink", _3, _plain(_0), _1, _2)),
     f"{_DESCRIPTOR}sync": _or_ordinary(_is_declined("sync", _1, _plain(_0))),
     f"{_DESCRIPTOR}readlink-at": _with_buffer(
-        _const(MAX_LINK_BYTES), _is_declined("read-link", _3, _plain(_0), _1, _2, _BUFFER), _3
+        _const(MAX_TARGET_BYTES), _is_declined("read-link", _3, _plain(_0), _1, _2, _BUFFER), _3
     ),
     f"{_DESCRIPTOR}read-directory": f"""{_ORDINARY}
       (if (i32.or (i32.load8_u {_1}) (i32.eqz (call $has_memory_call))) (then (return)))
-      (local.set $buffer (call $allocate {_const(_LISTING_ENTRIES + MAX_LISTED_BYTES)}))
+      (local.set $buffer (call $malloc {_const(_LISTING_ENTRIES + MAX_LISTED_BYTES)}))
+      (if (i32.eqz {_BUFFER}) (then (return)))
       (i32.store offset={_LISTING_HANDLE} {_BUFFER} (i32.load offset=4 {_1}))
       (i64.store offset={_LISTING_NEXT} {_BUFFER} (i64.const 0))
       (i32.store offset=4 {_1} (i32.or (i32.shr_u {_BUFFER} {_const(4)}) {_const(_DERIVED)}))""",

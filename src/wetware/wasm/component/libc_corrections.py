@@ -83,7 +83,8 @@ WRAPPED_FUNCTIONS: Final = frozenset(
     {
         *_PATH_FUNCTIONS,
         *_STAT_FUNCTIONS,
-        *("lseek", "fseek", "fseeko", "__wasilibc_tell", "read", "pread", "write", "fcntl", "localtime_r"),
+        *("lseek", "fseek", "fseeko", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
+        *("pread", "preadv"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -321,6 +322,7 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
     (import "libc" "read" (func $read (param i32 i32 i32) (result i32)))
     (import "libc" "pread" (func $pread (param i32 i32 i32 i64) (result i32)))
+    (import "libc" "preadv" (func $preadv (param i32 i32 i32 i64) (result i32)))
     (import "libc" "localtime_r" (func $localtime_r (param i32 i32) (result i32)))
     (import "libc" "gmtime_r" (func $gmtime_r (param i32 i32) (result i32)))
     (import "libc" "getenv" (func $getenv (param i32) (result i32)))
@@ -488,11 +490,16 @@ _MODULE_BODY_WAT: Final = f"""
       (local.get $size))
 
     ;; After an error, libc copies and frees a list that it has not initialized, in its own frame.
-    (func (export "pread") (param i32 i32 i32 i64) (result i32) (local $frame i32)
-      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 128))))
-      (memory.fill (local.get $frame) (i32.const 0) (i32.const 128))
-      (global.set $stack (i32.add (local.get $frame) (i32.const 128)))
+    (func $clear_next_frames (local $frame i32)
+      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 256))))
+      (memory.fill (local.get $frame) (i32.const 0) (i32.const 256))
+      (global.set $stack (i32.add (local.get $frame) (i32.const 256))))
+    (func (export "pread") (param i32 i32 i32 i64) (result i32)
+      (call $clear_next_frames)
       (call $pread (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+    (func (export "preadv") (param i32 i32 i32 i64) (result i32)
+      (call $clear_next_frames)
+      (call $preadv (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
 
     ;; libc writes only one chunk. Linux writes everything, so many programs ignore what `os.write` returns.
     (func (export "write") (param $descriptor i32) (param $from i32) (param $size i32) (result i32)

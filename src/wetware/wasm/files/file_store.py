@@ -25,10 +25,14 @@ from wetware.errors import InternalError, LocalError
 from wetware.wasm.files.confined_paths import encode_path, open_beneath, split_entry
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.files.file_types import (
+    CREATE,
     DEFAULT_UMASK,
+    DIRECTORY,
     EILSEQ,
+    EXCLUSIVE,
     GRANTED_DEVICE,
     MAX_TRANSFER_BYTES,
+    TRUNCATE,
     FileError,
     FileUser,
     as_file_error,
@@ -53,7 +57,6 @@ if TYPE_CHECKING:
 
 __all__ = ["FileStore"]
 
-_CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _HOST_FLAGS: Final = (os.O_CREAT, os.O_DIRECTORY, os.O_EXCL, os.O_TRUNC)
 _HOST_FLAGS_BY_OFLAGS: Final = tuple(
     sum(flag for bit, flag in enumerate(_HOST_FLAGS) if oflags >> bit & 1) for oflags in range(16)
@@ -169,26 +172,24 @@ class FileStore:
         start = self._file(directory)
         if self._host.free <= 0:
             self._host.check_free()
-        if flags & _DIRECTORY and flags != _DIRECTORY:
+        if flags & DIRECTORY and flags != DIRECTORY:
             raise FileError(abi.EINVAL)
-        if not flags & _CREATE:
-            flags &= ~_EXCLUSIVE
-        follow = bool(lookup) and not flags & _EXCLUSIVE
+        if not flags & CREATE:
+            flags &= ~EXCLUSIVE
+        follow = bool(lookup) and not flags & EXCLUSIVE
         how = _HOST_FLAGS_BY_OFLAGS[flags] | (0 if follow else os.O_NOFOLLOW)
         if write:
             how |= os.O_RDWR if read else os.O_WRONLY
-        if flags & _CREATE:
+        if flags & CREATE:
             _check_new_name(path)
-        if not (write or flags & (_CREATE | _TRUNCATE)) or (
+        if not (write or flags & (CREATE | TRUNCATE)) or (
             start.grant.writable and not self._nested.protected
         ):
             file = self._host.open(start.descriptor, start.grant, encode_path(path), how)
         else:
             with self._changing(directory, path, follow=follow, content=True) as (folder, name):
                 if path.endswith("/"):
-                    raise FileError(
-                        abi.EISDIR if flags & _CREATE or _is_folder(folder, name) else abi.ENOTDIR
-                    )
+                    raise FileError(abi.EISDIR if flags & CREATE or _is_folder(folder, name) else abi.ENOTDIR)
                 file = self._host.open(folder, start.grant, name, how | os.O_NOFOLLOW)
         file.reads = read or not write
         file.writes = write
@@ -202,7 +203,7 @@ class FileStore:
         if file.created:
             if self.user.umask != DEFAULT_UMASK:
                 self.set_creation_mode(number, 0o666)
-        elif flags & _TRUNCATE:
+        elif flags & TRUNCATE:
             with contextlib.suppress(FileError):  # the first write tries again
                 clear_set_id_bits(file)
         return number

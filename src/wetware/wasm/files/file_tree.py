@@ -24,9 +24,13 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.files.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.files.file_types import (
+    CREATE,
+    DIRECTORY,
+    EXCLUSIVE,
     FILETYPE_FIFO,
     IN_MEMORY_DEVICE,
     MAX_TRANSFER_BYTES,
+    TRUNCATE,
     FileError,
     FileUser,
 )
@@ -59,7 +63,6 @@ MAX_OPEN_FILES: Final = 1024
 _FREE_ANCESTORS: Final = 8
 
 _ROOT_FD: Final = 3
-_CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 
@@ -321,29 +324,29 @@ class FileTree(TreeLocks):
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or folder by its path below an open folder; the flags are WASI's `oflags`."""
         self._check_free_descriptor()
-        if flags & _CREATE and path.endswith("/") and self._find_entry(directory, path)[1]:
+        if flags & CREATE and path.endswith("/") and self._find_entry(directory, path)[1]:
             raise FileError(abi.EISDIR)  # or "backup/" would become a file
-        exclusive = flags & _CREATE and flags & _EXCLUSIVE  # it must not create the target of a link
+        exclusive = flags & CREATE and flags & EXCLUSIVE  # it must not create the target of a link
         above, name, node = self._find(directory, path, follow=bool(lookup) and not exclusive)
         created = node is None
         if node is None:
-            if not flags & _CREATE:
+            if not flags & CREATE:
                 raise FileError(abi.ENOENT)
-            if flags & _DIRECTORY:
+            if flags & DIRECTORY:
                 raise FileError(abi.EINVAL)
             node = self._storage.create(above, name, abi.FILETYPE_REGULAR, self.user.umask)
         elif exclusive:
             raise FileError(abi.EEXIST)
         if node.kind == abi.FILETYPE_SYMBOLIC_LINK:
             raise FileError(abi.ELOOP)
-        if flags & _DIRECTORY and not node.is_folder:
+        if flags & DIRECTORY and not node.is_folder:
             raise FileError(abi.ENOTDIR)
-        if write or flags & _TRUNCATE:
+        if write or flags & TRUNCATE:
             if node.is_folder:
                 raise FileError(abi.EISDIR)
             if node.kind == abi.FILETYPE_REGULAR:
                 check_writable(node)
-                if flags & _TRUNCATE:
+                if flags & TRUNCATE:
                     self._storage.resize(node, 0)
         opened = OpenFile(node, above, reads=read, writes=write, created=created)
         # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.

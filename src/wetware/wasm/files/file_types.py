@@ -12,17 +12,21 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 __all__ = [
+    "CREATE",
     "DEFAULT_UMASK",
+    "DIRECTORY",
     "EILSEQ",
     "EINTR",
     "ENOLCK",
     "ENXIO",
+    "EXCLUSIVE",
     "FILETYPE_FIFO",
     "GRANTED_DEVICE",
     "IN_MEMORY_DEVICE",
     "MAX_PATH_BYTES",
     "MAX_TRANSFER_BYTES",
     "READ_LOCK",
+    "TRUNCATE",
     "UNLOCKED",
     "WRITE_LOCK",
     "FileError",
@@ -43,6 +47,8 @@ GRANTED_DEVICE: Final = 1
 FILETYPE_FIFO: Final = 8
 """The file type of pipes. WASI preview 1 has none, so this continues its numbers."""
 EILSEQ, EINTR, ENOLCK, ENXIO = 25, 27, 46, 60
+CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
+"""WASI's `oflags`."""
 READ_LOCK, WRITE_LOCK, UNLOCKED = range(3)
 """The kinds of file locks, numbered like `F_RDLCK`, `F_WRLCK` and `F_UNLCK` on Linux and in guests."""
 

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import os
 import stat
+import threading
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
@@ -36,6 +37,8 @@ __all__ = ["HostFile", "HostFiles", "stat_beneath"]
 MAX_BORROWED: Final = 64
 _TEMPORARY_FILES: Final = 2
 """How many files one call may open for itself, beyond the guest's limit."""
+_LEASE_ATTEMPTS: Final = 250
+_LEASE_POLL_SECONDS: Final = 0.02
 _OPENED_TYPES: Final = (stat.S_IFREG, stat.S_IFDIR)
 _ALWAYS: Final = os.O_NONBLOCK | os.O_NOCTTY
 """Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread."""
@@ -89,6 +92,18 @@ def stat_beneath(folder: int, path: bytes, *, follow: bool) -> os.stat_result:
             os.close(located)  # unlike others, such a descriptor releases no locks
     except OSError as error:
         raise file_error(error) from None
+
+
+def _open_after_lease(folder: int, path: bytes, flags: int) -> int:
+    """Open a file. If a program such as Samba has a lease on it, wait a while for that to be given up."""
+    for _ in range(_LEASE_ATTEMPTS):
+        try:
+            return open_beneath(folder, path, flags | _ALWAYS)
+        except FileError as error:
+            if error.number != abi.EAGAIN:
+                raise
+        threading.Event().wait(_LEASE_POLL_SECONDS)  # a worker may not make the system call of `time.sleep`
+    raise FileError(abi.EAGAIN)
 
 
 class HostFiles:
@@ -149,11 +164,11 @@ class HostFiles:
         try:
             # Locks that are taken through any of a process's descriptors can need both kinds of access.
             both = flags & ~os.O_WRONLY | os.O_RDWR if flags & os.O_WRONLY else flags
-            opened = open_beneath(folder, path, both | _ALWAYS)
+            opened = _open_after_lease(folder, path, both)
         except FileError as error:
             if error.number != abi.EACCES or not flags & os.O_WRONLY:
                 raise
-            opened = open_beneath(folder, path, flags | _ALWAYS)
+            opened = _open_after_lease(folder, path, flags)
         self.free -= 1
         file = self._checked(opened, grant)
         file.created = found is None and bool(flags & os.O_CREAT)

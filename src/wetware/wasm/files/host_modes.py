@@ -86,7 +86,7 @@ class HostModes:
 
         See invariant 1 in the module docstring. Return the bits that the file then has. Raises `FileError`.
         """
-        if not file.grant.writable or mode & _SET_ID_BITS:
+        if mode & _SET_ID_BITS:
             raise FileError(abi.EPERM)
         with as_file_error():
             before = os.fstat(file.descriptor).st_mode

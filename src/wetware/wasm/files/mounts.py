@@ -25,7 +25,7 @@ from wetware.wasm.files.file_nodes import (
     OpenFile,
 )
 from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError
-from wetware.wasm.files.tree_paths import MAX_LINKS, is_command
+from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS, is_command
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
@@ -48,8 +48,6 @@ _LISTED_SYSTEM_PATHS: Final = ("/bin", "/dev", "/tmp")  # noqa: S108 - in memory
 _MAX_DISK_LOOKUPS: Final = 512
 """The most components that one path may look up on disk. The sandbox's lock is held meanwhile."""
 _STEPS_PER_DISK_LOOKUP: Final = 64
-_MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
-"""The total length of the links that one path may follow. A search of PATH resolves hundreds of paths."""
 MAX_PLAIN_CHARACTERS: Final = MAX_PATH_BYTES // 4
 _UNUSUAL_NAME: Final = re.compile(r"/\.{0,2}(?:/|\Z)")
 _PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
@@ -177,7 +175,7 @@ class Mounts:
             if kind == abi.FILETYPE_SYMBOLIC_LINK and (pending or follow):
                 target = self._target_of(step)
                 links, link_bytes = links + 1, link_bytes + len(target)
-                if links > MAX_LINKS or link_bytes > _MAX_LINK_BYTES:
+                if links > MAX_LINKS or link_bytes > MAX_LINK_BYTES:
                     raise FileError(abi.ELOOP)
                 if target.startswith("/"):
                     del steps[1:]

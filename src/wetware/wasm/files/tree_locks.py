@@ -63,9 +63,9 @@ class TreeLocks:
                 ranges.append(each)
                 continue
             if each.start < start:
-                ranges.append(each._replace(end=start))
+                ranges.append(_Range(each.user, each.kind, each.start, start))
             if end < each.end:
-                ranges.append(each._replace(start=end))
+                ranges.append(_Range(each.user, each.kind, end, each.end))
         self._set_ranges(opened.node, ranges)
 
     def conflicting_lock(self, descriptor: int, kind: int, start: int, length: int) -> int:

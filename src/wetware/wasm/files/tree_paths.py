@@ -16,6 +16,8 @@ __all__ = ["MAX_DEPTH", "PathFinder", "check_move", "is_command", "resolve", "wa
 
 MAX_LINKS: Final = 40
 """The maximum number of symbolic links followed in one lookup."""
+MAX_LINK_BYTES: Final = 2 * MAX_PATH_BYTES
+"""The total length of the links that a path may follow on disk. One call can resolve hundreds of paths."""
 MAX_DEPTH: Final = MAX_PATH_BYTES // 2
 """The maximum number of folders above an entry: as many as the longest path can name."""
 

@@ -10,7 +10,7 @@ import stat
 from typing import TYPE_CHECKING
 
 from wetware.wasm.files.file_tree import FileTree
-from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, TRUNCATE, FileError
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.wasi import abi
 
@@ -19,8 +19,6 @@ if TYPE_CHECKING:
     from wetware.wasm.files.open_files import Descriptor
 
 __all__ = ["check_entry", "check_open"]
-
-_CREATE, _EXCLUSIVE, _TRUNCATE = 1, 4, 8
 
 
 def _find(at: Descriptor, path: str, *, follow: bool) -> tuple[list[Node], Node | None]:
@@ -41,13 +39,13 @@ def _require(node: Node, bits: int) -> None:
 
 def check_open(at: Descriptor, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> None:
     """Raise `FileError` if a file may not be opened. The arguments are those of `FileTree.open`."""
-    is_exclusive = flags & _CREATE and flags & _EXCLUSIVE
+    is_exclusive = flags & CREATE and flags & EXCLUSIVE
     above, node = _find(at, path, follow=bool(lookup) and not is_exclusive)
     if node is None:
-        if above and flags & _CREATE:
+        if above and flags & CREATE:
             _require(above[-1], stat.S_IWUSR)
     elif not is_exclusive:
-        _require(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or flags & _TRUNCATE))
+        _require(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or flags & TRUNCATE))
 
 
 def check_entry(at: Descriptor, path: str, *, exists: bool | None) -> None:

@@ -13,7 +13,13 @@ import stat
 from typing import TYPE_CHECKING, Final, Self
 
 from wetware.wasm.files.file_tree import FileTree
-from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, WRITE_LOCK, FileError
+from wetware.wasm.files.file_types import (
+    DIRECTORY,
+    FILETYPE_FIFO,
+    READ_LOCK,
+    WRITE_LOCK,
+    FileError,
+)
 from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.pipes import CAPACITY_BYTES
 from wetware.wasm.wasi import abi
@@ -27,7 +33,6 @@ if TYPE_CHECKING:
 __all__ = ["Description", "PipeEnd", "access_flags", "describe"]
 
 _MAX_OFFSET: Final = (1 << 63) - 1
-_DIRECTORY: Final = 2  # in WASI's `oflags`
 _PLAIN_TYPES: Final = (abi.FILETYPE_REGULAR, abi.FILETYPE_DIRECTORY)
 _ACCESS_FLAGS: Final = tuple(map(frozenset[str], ((), ("read",), ("write",), ("read", "write"))))
 
@@ -217,9 +222,7 @@ class Description:
         files, number = self._files, None
         if not isinstance(files, FileTree):
             with contextlib.suppress(FileError):
-                number = files.open(
-                    self._number, 0, name, _DIRECTORY if folder else 0, read=True, write=False
-                )
+                number = files.open(self._number, 0, name, DIRECTORY if folder else 0, read=True, write=False)
         elif (node := self._plain_node(name)) and node.is_folder == folder and node.mode & stat.S_IRUSR:
             number = files.open(self._number, 0, name, 0, read=True, write=False)
         if number is None:

@@ -12,7 +12,17 @@ import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
-from wetware.wasm.files.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
+from wetware.wasm.files.file_types import (
+    CREATE,
+    DEFAULT_UMASK,
+    DIRECTORY,
+    ENXIO,
+    EXCLUSIVE,
+    TRUNCATE,
+    FileError,
+    FileUser,
+    Stat,
+)
 from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_storage import check_writable
@@ -30,8 +40,6 @@ if TYPE_CHECKING:
 
 __all__ = ["CREATE", "DIRECTORY", "EXCLUSIVE", "MAX_DESCRIPTORS", "TRUNCATE", "ProcessFiles"]
 
-CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
-"""WASI's `oflags`."""
 _FILE_MODE: Final = 0o666
 _FOLDER_MODE: Final = 0o777
 _MODE_BITS: Final = 0o7777

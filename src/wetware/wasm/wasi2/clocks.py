@@ -14,7 +14,7 @@ from wetware.wasm.wasi2.io import Deadline
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["MONOTONIC_CLOCK_FUNCTIONS", "WALL_CLOCK_FUNCTIONS"]
+__all__ = ["MONOTONIC_CLOCK_FUNCTIONS", "WALL_CLOCK_FUNCTIONS", "wall_clock_now"]
 
 NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 FAR_FUTURE_NS: Final = 1 << 62
@@ -38,7 +38,8 @@ def _subscribe_duration(_caller: Caller, duration: int) -> Deadline:
     return Deadline(min(time.monotonic_ns() + duration, FAR_FUTURE_NS))
 
 
-def _wall_clock_now(_caller: Caller) -> tuple[int, int]:
+def wall_clock_now(_caller: Caller) -> tuple[int, int]:
+    """Return the time since 1970 in seconds and nanoseconds."""
     return divmod(time.time_ns(), NANOSECONDS_PER_SECOND)
 
 
@@ -53,6 +54,6 @@ MONOTONIC_CLOCK_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunctio
     "subscribe-duration": ComponentFunction(_subscribe_duration),
 }
 WALL_CLOCK_FUNCTIONS: Final = {
-    "now": ComponentFunction(_wall_clock_now),
+    "now": ComponentFunction(wall_clock_now),
     "resolution": ComponentFunction(_wall_resolution),
 }

@@ -20,6 +20,7 @@ from __future__ import annotations
 import json
 import re
 from contextlib import nullcontext
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.base.process_calls import is_shared_offset
@@ -63,6 +64,7 @@ def is_command(caller: Caller, path: str) -> bool:
     return COMMAND_PREFIX in path and caller.handles.tree is not None
 
 
+@lru_cache(maxsize=256)  # SQLite sends the same few numbers several times for each statement
 def _parse_hex_number(text: str, maximum: int) -> int:
     if not _HEX_NUMBER_PATTERN.fullmatch(text) or int(text, 16) > maximum:
         raise FileError(abi.EINVAL)

@@ -378,18 +378,8 @@ def _check_same_store(one: Descriptor, other: Descriptor) -> None:
         raise FileError(abi.EXDEV)
 
 
-def _check_link_name(at: Descriptor, path: str) -> None:
-    """Raise `FileError` if the name of a new link ends with a slash, as Linux does."""
-    if path.endswith("/"):
-        at.files.stat_at(at.number, 0, path.rstrip("/"))
-        raise FileError(abi.EEXIST)
-
-
 def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
     """Perform `unlink-file-at`. Raises `FileError`."""
-    if path.endswith("/"):  # as in `_check_link_name`
-        is_folder = at.files.stat_at(at.number, 0, path.rstrip("/")).filetype == abi.FILETYPE_DIRECTORY
-        raise FileError(abi.EISDIR if is_folder else abi.ENOTDIR)
     _check_entry(caller, at, path, exists=True)
     at.files.create_or_remove("path_unlink_file", at.number, path)
 
@@ -397,7 +387,6 @@ def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
 def _link_at(caller: Caller, at: Descriptor, path_flags: Any, path: str, other: Descriptor, new: str) -> None:
     _check_same_store(at, other)
     at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path)  # Linux reports a missing source first
-    _check_link_name(other, new)
     _check_entry(caller, other, new, exists=False)
     at.files.link(at.number, _lookup_flag_bits(path_flags), path, other.number, new)
 
@@ -417,7 +406,6 @@ def read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
 
 
 def _symlink_at(caller: Caller, at: Descriptor, target: str, path: str) -> None:
-    _check_link_name(at, path)
     _check_entry(caller, at, path, exists=False)
     at.files.symlink(target, at.number, path)
 

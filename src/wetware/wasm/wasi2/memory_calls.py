@@ -6,9 +6,12 @@ The guest's half is `component/libc_calls.py`.
 
 Invariants:
 
-1. Each operation calls the handler of the ordinary function, and so has the same checks and charges.
+1. Each operation calls the handler of the ordinary function, and so has the same checks and charges. A file's
+   content goes through the methods behind its streams, and its store checks the rights as for `read` and
+   `write` of a descriptor.
 2. A call that would wait, or whose argument exceeds its limit or is malformed, is declined before it has any
-   effect. The guest then makes the ordinary call, which waits or reports the problem.
+   effect. The guest then makes the ordinary call, which waits or reports the problem. Too large a write to a
+   file ends the process, as it does with a stream.
 3. Addresses are only offsets into the guest's `Region`.
 4. Saved sessions keep their interpreters, so an operation never changes its number or its meaning.
 
@@ -18,7 +21,6 @@ Source: the component model's canonical ABI, "Storing".
 from __future__ import annotations
 
 import struct
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
@@ -29,7 +31,7 @@ from wetware.wasm.traps import trap
 from wetware.wasm.unsafe.memory import MemoryFaultError, Region
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import filesystem, io
-from wetware.wasm.wasi2.clocks import NANOSECONDS_PER_SECOND
+from wetware.wasm.wasi2.clocks import wall_clock_now
 from wetware.wasm.wasi2.signatures import (
     FILE_ERROR,
     MAX_PATH_ARGUMENT_BYTES,
@@ -46,8 +48,8 @@ if TYPE_CHECKING:
 __all__ = [
     "ENTRY_HEADER",
     "HASH_WORDS",
-    "MAX_LINK_BYTES",
     "MAX_LISTED_BYTES",
+    "MAX_TARGET_BYTES",
     "OPERATIONS",
     "REQUEST",
     "STATUS_WORDS",
@@ -62,11 +64,12 @@ STATUS_WORDS, HASH_WORDS = 13, 3
 ENTRY_HEADER: Final = struct.Struct("<QHH")
 """The lower half of a listed file's hash, its type, and the length of its name, which follows."""
 MAX_LISTED_BYTES: Final = 8 << 10
-MAX_LINK_BYTES: Final = 4 << 10
+MAX_TARGET_BYTES: Final = 4 << 10
 _MAX_ENTRY_BYTES: Final = 4 << 10
 """Room for any entry. Some file systems have names of 1,024 bytes, and each invalid byte becomes three."""
 
 _OK: Final = b"\0"
+_FAILED: Final = b"\1"
 _ERROR_NUMBERS: Final = {name: number for number, name in enumerate(FILE_ERROR.names)}
 _RIGHTS_BY_BITS: Final = tuple(
     frozenset(name for at, name in enumerate(RIGHTS.names) if bits >> at & 1)
@@ -118,7 +121,7 @@ def _bytes_result(memory: Region, buffer: int, content: bytes) -> bytes:
 
 # --- files
 def _open(caller: Caller, memory: Region, at: Descriptor, request: Request) -> bytes | None:
-    """Also describe the file, if its content can be reached without streams. Otherwise set the first byte."""
+    """Also describe the file, if its content can be reached without streams. Otherwise that part fails."""
     _, _, _, lookup, address, size, flags, rights, description = request
     if (path := _path(memory, address, size)) is None:
         return None
@@ -126,10 +129,19 @@ def _open(caller: Caller, memory: Region, at: Descriptor, request: Request) -> b
     with caller.handles.lock:
         new = _by_path(filesystem.open_at, caller, at, lookup & 1, path, flags & 15, wanted)
         handle = caller.handles.add(new, "descriptor")  # first, so that it is closed whatever follows
-        found = new.files.stat(new.number) if type(new) is Descriptor and new.cursor is not None else None
-    is_regular = found is not None and found.filetype == abi.FILETYPE_REGULAR
-    memory.write(description, _description(caller, found) if found and is_regular else b"\1")
+        memory.write(description, _description_if_regular(caller, new))
     return (handle << 32).to_bytes(8, "little")
+
+
+def _description_if_regular(caller: Caller, file: Descriptor) -> bytes:
+    if type(file) is Descriptor and file.cursor is not None:
+        try:
+            found = file.files.stat(file.number)
+        except FileError:  # the file is open all the same
+            return _FAILED
+        if found.filetype == abi.FILETYPE_REGULAR:
+            return _description(caller, found)
+    return _FAILED
 
 
 def _describe(caller: Caller, _memory: Region, file: Descriptor, _request: Request) -> bytes:
@@ -195,7 +207,7 @@ def _read_link(caller: Caller, memory: Region, at: Descriptor, request: Request)
         return None
     text = _by_path(filesystem.read_link_at, caller, at, path).encode(errors="replace")
     # Only links and descriptions have long results, and reading those again has no effect.
-    return None if len(text) > MAX_LINK_BYTES else _bytes_result(memory, request[5], text)
+    return None if len(text) > MAX_TARGET_BYTES else _bytes_result(memory, request[5], text)
 
 
 def _list(caller: Caller, memory: Region, entries: Entries, request: Request) -> bytes:
@@ -252,8 +264,8 @@ def _drop(caller: Caller, _memory: Region, _nothing: None, request: Request) -> 
     return b""
 
 
-def _now(_caller: Caller, _memory: Region, _nothing: None, _request: Request) -> bytes:
-    return _pack_wide_words(*divmod(time.time_ns(), NANOSECONDS_PER_SECOND))
+def _now(caller: Caller, _memory: Region, _nothing: None, _request: Request) -> bytes:
+    return _pack_wide_words(*wall_clock_now(caller))
 
 
 class Operation(NamedTuple):
@@ -303,7 +315,7 @@ def perform_memory_call(caller: Caller, memory: Region, address: int) -> bool:
     try:
         result = handler(caller, memory, resource and caller.handles.get(request[2], resource), request)
     except FileError as error:
-        result = b"\1".ljust(error_offset, b"\0") + bytes([_ERROR_NUMBERS[error.code]])
+        result = _FAILED.ljust(error_offset, b"\0") + bytes([_ERROR_NUMBERS[error.code]])
     if result:
         memory.write(request[1], result)
     return result is not None

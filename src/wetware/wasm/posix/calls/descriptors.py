@@ -66,7 +66,7 @@ def encode_stat(found: Stat) -> bytes:
 
 
 def time_flags(flags: int) -> int:
-    """Check WASI's `fstflags`. In a granted directory, an unknown one would make the file store trap."""
+    """Check WASI's `fstflags`. The stores would ignore an unknown one."""
     if flags & ~_ALL_TIME_FLAGS:
         raise FileError(abi.EINVAL)
     return flags
