@@ -407,6 +407,7 @@ class Node(WorkMethods):
     max_output: int | None = None
     max_deadline: float | None = None
     name_in_traces = ""
+    takes_uploads = True
 
     @property
     def max_limits(self) -> Mapping[str, float | None] | None:

@@ -9,6 +9,7 @@ import zipfile
 
 import parser_seeds as seeds
 import pytest
+from initial_files import add_initial_file
 from parser_targets import file_with, link, validation_error
 
 from wetware.errors import LocalError
@@ -232,7 +233,7 @@ def test_restored_and_initial_files_cannot_change_the_files_that_processes_share
     with pytest.raises(FileError, match="read-only"):
         tree.restore(SavedFiles.of_paths([SavedFile("app/data", 10, 5, b"new")]))
     with pytest.raises(FileError, match="read-only"):
-        tree.add_initial_file("app/data", b"")
+        add_initial_file(tree, "app/data", b"")
     data = shared.content["data"]
     assert (shared.modified, data.modified, data.decoded_content()) == (*[PROGRAM_MTIME_NS] * 2, b"old")
     assert shared.space.used == 0

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 import pytest
+from initial_files import add_initial_file
 from shared_files import FakeProcess, sandbox_process
 
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
@@ -220,7 +221,7 @@ def test_permission_bits_apply_to_commands(files, path, mode, action):
 
 
 def test_attached_data_file_is_never_executable(files):
-    files.sandbox.tree.add_data_file("tool", b"#!/bin/sh")
+    add_initial_file(files.sandbox.tree, "tool", b"#!/bin/sh", is_data=True)
     files.chmod("tool", 0o755)
     with fails(abi.EACCES):
         files.open_executable("tool")

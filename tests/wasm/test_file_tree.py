@@ -4,6 +4,7 @@ import io
 import sys
 
 import pytest
+from initial_files import add_initial_file
 
 from wetware.errors import LocalError
 from wetware.wasm.files.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
@@ -179,8 +180,8 @@ def test_bundled_files_are_read_only(memory):
 
 
 def test_changed_files_are_reported_once(tree):
-    tree.add_initial_file("given/a", b"1")
-    tree.add_initial_file("given/b", b"1")
+    add_initial_file(tree, "given/a", b"1")
+    add_initial_file(tree, "given/b", b"1")
     assert changed(tree) == {}
     write(tree, "given/b", b"2")
     write(tree, "c", b"3")
@@ -192,7 +193,7 @@ def test_changed_files_are_reported_once(tree):
 
 
 def test_file_tree_is_saved_and_restored(tree, memory):
-    tree.add_initial_file("sub/a", b"1")
+    add_initial_file(tree, "sub/a", b"1")
     tree.symlink("sub/a", 3, "link")
     for folder in ("empty", "x.db.lock"):  # an open transaction needs its lock after the restore
         tree.create_or_remove("path_create_directory", 3, folder)
@@ -241,7 +242,9 @@ def test_every_way_to_add_an_entry_bounds_its_name_target_and_depth(tree, memory
     refused("name-too-long", tree.symlink, "a", 3, long)
     refused("name-too-long", tree.symlink, "t" * 4097, 3, "b")
     for path in (long, f"{deep}a"):
-        refused("name-too-long", tree.add_initial_file, path, b"")
+        refused("name-too-long", add_initial_file, tree, path, b"")
+    for depth in range(1, MAX_DEPTH + 1):
+        tree.create_or_remove("path_create_directory", 3, "d/" * depth)
     refused("name-too-long", tree.rename, 3, "a", opened(tree, deep), "a")
     assert (changed(tree), len(tree.saved_files().paths())) == ({"a": b""}, MAX_DEPTH + 1)
     refused("invalid", tree.restore, SavedFiles.of_paths([SavedFile(long, 9, 0, b"")]))
@@ -266,7 +269,7 @@ def test_long_target_of_an_older_session_is_restored_and_charged_but_not_followe
 def test_path_made_too_long_by_a_rename_is_reported(tree):
     deep = "/".join(["n" * 250] * 10)
     for top in "ab":
-        tree.add_initial_file(f"{top}/{deep}/file", b"")
+        add_initial_file(tree, f"{top}/{deep}/file", b"")
     tree.rename(3, "b", 3, f"a/{deep}/b")
     refused("name-too-long", changed, tree)
     with pytest.raises(LocalError, match="paths of the session's files are too long"):
@@ -308,7 +311,7 @@ def test_emptied_folders_and_truncated_files_keep_no_spare_memory(tree):
 
 def test_paths_of_open_files_follow_renames(tree):
     for path in ("a/b", "tmp/c/d", "tmp/e/f"):
-        tree.add_initial_file(path, b"")
+        add_initial_file(tree, path, b"")
     files = [opened(tree, path) for path in ("a/b", "tmp/c/d", "dev/null")]
     tree.rename(3, "tmp/c", 3, "tmp/e/g")
     assert list(tree.paths_of(*files)) == ["a/b", "tmp/e/g/d", "dev/null"]

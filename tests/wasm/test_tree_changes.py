@@ -9,6 +9,7 @@ import struct
 from types import SimpleNamespace
 
 import pytest
+from initial_files import add_initial_file
 
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
 from wetware.wasm.files.file_tree import FileTree
@@ -37,9 +38,20 @@ def new_tree(files=None):
     return tree
 
 
+def content_of(node):
+    return node.content if isinstance(node.content, str) else bytes(node.content)
+
+
 def contents(tree):
     return {
-        path: (node.inode, node.kind, node.mode, node.modified, node.names, node.is_folder or node.content)
+        path: (
+            node.inode,
+            node.kind,
+            node.mode,
+            node.modified,
+            node.names,
+            node.is_folder or content_of(node),
+        )
         for top, place in zip(tree.roots, ("", "tmp/"), strict=True)
         for path, node in walk(place, tree.get_open_file(top).node)
         if not (node.is_folder and path in ("mnt", "mnt/data", "tmp/.local", "tmp/.local/bin"))
@@ -60,7 +72,7 @@ def change_randomly(tree, rng, opened):
         lambda: rng.random() < 0.2 and tree.symlink(other, 3, path),
         lambda: tree.set_mode(3, rng.randrange(0o777), path),
         lambda: tree.set_times_at(3, 0, path, 0, rng.randrange(99), 4),
-        lambda: tree.add_initial_file(path, b"x" * rng.choice(SIZES)),
+        lambda: add_initial_file(tree, path, b"x" * rng.choice(SIZES)),
     ]
     with contextlib.suppress(FileError):
         rng.choice(calls)()
@@ -85,11 +97,11 @@ def test_saved_files_equal_the_tree_after_random_changes_and_restarts(seed):
 
 def test_only_the_written_chunk_is_sent_and_temporary_files_leave_no_trace():
     tree = new_tree()
-    tree.add_initial_file("large", bytes(10 * CHUNK_BYTES))
+    add_initial_file(tree, "large", bytes(10 * CHUNK_BYTES))
     tree = new_tree(tree.saved_files())
     tree.write(tree.open(3, 0, "large", 0, read=True, write=True), b"x", 5 * CHUNK_BYTES)
     for number in range(100):
-        tree.add_initial_file(f"tmp/{number}", b"x")
+        add_initial_file(tree, f"tmp/{number}", b"x")
         tree.create_or_remove("path_unlink_file", 3, f"tmp/{number}")
     changes = list(tree.take_changes())
     assert [number for kind, number, _ in changes if kind == CHUNK] == [5]

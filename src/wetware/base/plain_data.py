@@ -4,7 +4,7 @@ Plain data are None, booleans, numbers, text, bytes, and lists, tuples and mappi
 with these additions: `{"$bytes": base64}`; `{"$map": [[key, value], ...]}` for a mapping that JSON could not
 distinguish from these or whose keys are not all text; `{"$int": hexadecimal digits}` for integers of
 thousands of digits, since parsing them in decimal takes quadratic time; and `NaN` and `Infinity`. Tuples come
-back as lists.
+back as lists. In a request with an upload, `{"$part": index}` stands for bytes that were sent raw.
 
 Decoding never executes code, so it is safe for untrusted input.
 """
@@ -13,16 +13,19 @@ from __future__ import annotations
 
 import binascii
 import json
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, TypedValueError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
 __all__ = [
+    "RAW_PARTS",
     "collision_counter",
     "decode",
+    "decode_with_parts",
     "encode",
     "encode_converted",
     "from_json_object",
@@ -35,6 +38,10 @@ _SEQUENCE_TYPES = (list, tuple)
 _MAX_COLLISIONS_PER_KEY: Final = 128
 _HEX_INTEGER_THRESHOLD: Final = 1 << 12_000
 """Python formats integers of up to 4,300 decimal digits."""
+_MIN_PART_BYTES: Final = 64 << 10
+
+RAW_PARTS: Final[ContextVar[dict[bytes, int] | None]] = ContextVar("raw_parts", default=None)
+"""If it is set, encoding leaves out large bytes, and adds them here with their index."""
 
 
 def encode(value: object, *, large_numbers: bool = False) -> bytes:
@@ -98,6 +105,8 @@ def _to_json_value(value: object) -> object:
             }
         return {"$map": [[_to_json_value(key), _to_json_value(item)] for key, item in value.items()]}
     if isinstance(value, bytes | bytearray | memoryview):
+        if len(value) >= _MIN_PART_BYTES and (parts := RAW_PARTS.get()) is not None:
+            return {"$part": parts.setdefault(bytes(value), len(parts))}
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     if type(value).__name__ == "HintMismatchError":  # by name, because tools have their own copy of the class
         raise LocalError(str(value))
@@ -143,6 +152,15 @@ def decode(content: bytes) -> Any:
         return value if end == len(text) else _decoder.decode(text)  # which skips whitespace, or raises
     except (RecursionError, TypeError) as error:
         raise ValueError(f"not plain data: {error}") from None
+
+
+def decode_with_parts(content: bytes, parts: Sequence[bytes]) -> Any:
+    """Deserialize trusted content that was encoded with `RAW_PARTS`."""
+
+    def restore(found: dict[str, Any]) -> object:
+        return parts[found["$part"]] if len(found) == 1 and "$part" in found else from_json_object(found)
+
+    return json.loads(content, object_hook=restore)
 
 
 def from_json_object(found: dict[str, Any]) -> Any:

@@ -7,6 +7,7 @@ compare that part instead of parsing it. Only the names of the granted functions
 
 from __future__ import annotations
 
+import struct
 from json.decoder import scanstring  # type: ignore[attr-defined]  # the stubs leave it out
 from json.encoder import encode_basestring_ascii
 from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
@@ -21,17 +22,22 @@ __all__ = [
     "CALL_SOURCE",
     "CALL_VARIABLE",
     "FILES_VARIABLE",
+    "FILE_HEADER",
     "JOB_VARIABLE",
     "MAX_FILE_BYTES",
     "MAX_TRACEBACK_LENGTH",
     "MAX_VALUE_BYTES",
     "OLD_SWITCHES",
+    "REFUSED_FOR_FILES",
+    "REFUSED_FOR_MEMORY",
     "SNIPPET_FILENAME",
     "STDIN_PATH",
     "TYPED_SOURCE",
     "TYPED_VARIABLE",
     "VERSION",
+    "VERSION_WITHOUT_UPLOADS",
     "Request",
+    "UploadSizes",
     "decode",
     "default_fields",
     "encode",
@@ -39,9 +45,16 @@ __all__ = [
     "top_entry",
 ]
 
-VERSION: Final = 2
+VERSION: Final = 3
 """Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none.
-Version 2 has added `exit_code`."""
+Version 2 has added `exit_code`, and version 3 `upload`. A guest states no later version than its host."""
+VERSION_WITHOUT_UPLOADS: Final = 2
+"""The version for a node before 0.4, which lacks the host functions that version 3 calls."""
+FILE_HEADER: Final = struct.Struct(">IQ")
+"""The sizes of an uploaded file's name and content, which follow it."""
+REFUSED_FOR_FILES: Final = "files"
+REFUSED_FOR_MEMORY: Final = "memory"
+"""An upload's refusal is the name of one of these two limits, or else a description."""
 OLD_SWITCHES: Final = {"inline_figures": "__inline_figures__", "survive_exit": "__survive_exit__"}
 """The names in `values` with which those releases set these fields."""
 SNIPPET_FILENAME: Final = "<snippet>"
@@ -74,6 +87,14 @@ _TOKEN_LENGTH: Final = 32
 """The length of the token that marks the reply."""
 
 
+class UploadSizes(TypedDict):
+    """Describes the raw bytes that follow a request (`sandbox/uploads.py`)."""
+
+    parts: Sequence[int]  # the size of each value
+    files: int  # their number
+    file_bytes: int  # with their headers and names
+
+
 class Request(TypedDict, total=False):
     """A request to run source or an action. A process's first request also has its token and its grants.
 
@@ -86,6 +107,8 @@ class Request(TypedDict, total=False):
     values: Mapping[str, object]
     typed_values: object  # in a session's first request: its `values` with their shape
     files: Mapping[str, bytes]
+    upload: UploadSizes  # without an action, it has no reply, and a refusal ends the process
+    uploaded: Sequence[str]  # the names of the files in the preceding upload
     old_switches: Sequence[str]  # the `values` that are only for a guest without a version
     quiet: bool  # the traceback is only in the reply
     step_environment: Mapping[str, str]  # variables that end with the snippet
@@ -97,7 +120,7 @@ class Request(TypedDict, total=False):
     script: bool  # these three are described in `guest/script.py`
     may_await: bool
     fetch: Sequence[str]
-    action: Literal["prepare", "after_resume", "end_all", "wait_for_files"]  # runs instead of `source`
+    action: Literal["prepare", "after_resume", "end_all", "wait_for_files", "upload"]  # replaces `source`
     program: str  # with an action: the new `sys.argv`, and a working directory to create
     arguments: Sequence[str]
     directory: str

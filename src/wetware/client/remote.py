@@ -147,6 +147,7 @@ class RemoteNode(RemoteWorkMethods):
         self.host = session.local.host
         self.max_output = session.local.max_output or None
         self.max_deadline = session.local.max_deadline or None
+        self.takes_uploads = bool(session.local.release)
         self.timeout = timeout
         self.through = through
         self.output_owner: object = None  # see `finish_copying`

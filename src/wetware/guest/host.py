@@ -12,7 +12,6 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final, TypedDict
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.errors import LocalError
 
 _IN_SANDBOX: Final = sys.platform == "wasi"
@@ -60,6 +59,7 @@ if TYPE_CHECKING:
         def code(self, path: str) -> str: ...
         def files(self) -> int: ...
         def put_file(self, path: str, content: str) -> None: ...
+        def receive_files(self, count: int, may_refuse: bool) -> str: ...
         def changed_files(self) -> str: ...
         def print_files(self, start: int) -> int: ...
         def forget_directories(self) -> None: ...
@@ -137,6 +137,7 @@ __all__ = [
     "read",
     "read_input",
     "read_request",
+    "receive_files",
     "release_context",
     "require_sandbox",
     "reset_preopened_directories",
@@ -343,11 +344,12 @@ def put_file(path: str, content: bytes) -> None:
 
     `changed_files` does not report the new file.
     """
-    if path.startswith(DATA_FILE_PREFIX):
-        from wetware.guest.runner.data_files import hide_from_imports
-
-        hide_from_imports()
     _host.put_file(path, str(content, "latin-1"))
+
+
+def receive_files(count: int, *, may_refuse: bool) -> str:
+    """Let the host read an upload's files from standard input. Return why it has refused them, if so."""
+    return _host.receive_files(count, may_refuse)
 
 
 def changed_files() -> list[tuple[str, int]]:

@@ -1,8 +1,8 @@
 """Runs the Python source that a host sends: the guest side of `Node.run` and `Node.interpreter`.
 
-A request arrives on standard input: a four-byte length, then plain data. The reply is embedded in standard
-output: the token from the request, a length in eight hexadecimal digits, the plain data, and the content of
-the files that it lists. So a snippet that only prints needs no RPC connection.
+A request arrives on standard input: a four-byte length, then plain data, and any upload (`uploads.py`). The
+reply is embedded in standard output: the token from the request, a length in eight hexadecimal digits, the
+plain data, and the content of the files that it lists. So a snippet that only prints needs no RPC connection.
 
 Invariants:
 
@@ -33,12 +33,23 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.base.call_log import CallLog
+from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.plain_values import HAS_NOTED_DECIMAL
 from wetware.base.process_calls import Operation
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import is_envelope
 from wetware.errors import LocalError, TypedValueError
-from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
+from wetware.guest import (
+    background_work,
+    display,
+    host,
+    job,
+    outcome,
+    snapshot_resources,
+    threads,
+    unstarted,
+    uploads,
+)
 from wetware.guest.host_objects import CALL_LOGS, report_idleness
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
@@ -104,6 +115,7 @@ class SnippetRunner:
         self.persistent = False
         self._inline_figures = self._survives_exit = self._keeps_modules = self._has_old_host = False
         self._gives_exit_code = False
+        self._version = snippet_request.VERSION_WITHOUT_UPLOADS
         self._known_ports: set[int] = set()
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
@@ -147,6 +159,8 @@ class SnippetRunner:
         self._token, self._has_old_host = first["token"], "version" not in first
         self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
         self._gives_exit_code = "exit_code" in first
+        stated = max(first.get("version", 0), snippet_request.VERSION_WITHOUT_UPLOADS)
+        self._version = min(stated, snippet_request.VERSION)
         site_packages.FINDER.prefers_own = "from_template" in first
         hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
         hints.IS_DURABLE[0] = self._keeps_modules or job.is_job()
@@ -164,10 +178,14 @@ class SnippetRunner:
         if "inline_figures" in request:
             self._inline_figures = True
             command_view.enable()
-        for name, content in request["files"].items():
-            host.put_file(name, content)
-        if request["files"]:
-            preload.warn_of_missed_files(request["files"])
+        if paths := request["files"] or request.get("uploaded"):
+            if any(each.startswith(DATA_FILE_PREFIX) for each in paths):
+                from wetware.guest.runner.data_files import hide_from_imports
+
+                hide_from_imports()
+            for name, content in request["files"].items():
+                host.put_file(name, content)
+            preload.warn_of_missed_files(paths)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
@@ -336,12 +354,25 @@ class SnippetRunner:
         if size > self._max_value:
             reply.setdefault("too_large", size)
         if reply:
-            content = plain_data.encode(reply, large_numbers=self._large_numbers)
-            _write_all(1, f"{self._token}{len(content):08x}".encode() + content)
+            self._write_reply(reply)
         if script is not None:
             script.print_files()
         elif files:
             host.print_files(sum(size for _, size in files))
+
+    def _write_reply(self, reply: dict[str, Any]) -> None:
+        content = plain_data.encode(reply, large_numbers=self._large_numbers)
+        _write_all(1, f"{self._token}{len(content):08x}".encode() + content)
+
+    def _receive_upload(self, sizes: snippet_request.UploadSizes) -> None:
+        """Reply only whether an upload is refused. Changed files are left for the snippet's reply."""
+        refusal = uploads.receive(sizes, may_refuse=True)
+        if signals.CONNECTED:
+            host.control_process(Operation.HOLD_OUTPUT, True)
+        self._write_reply({"done": True, "refused": refusal})
+        _write_all(2, self._token.encode())
+        if signals.CONNECTED:
+            host.control_process(Operation.HOLD_OUTPUT, False)
 
     def _get_or_create_loop(self) -> GuestLoop:
         """Return the shared event loop, creating it if necessary."""
@@ -458,6 +489,8 @@ class SnippetRunner:
             flush_files()
             os._exit(request["restart"])
         if "source" not in request:  # for example, an interrupt that arrived too late
+            if "upload" in request:
+                self._receive_upload(request["upload"])
             return
         open_output()
         if HAS_SENT_HANDLES[0]:
@@ -479,7 +512,7 @@ class SnippetRunner:
         if HAS_SENT_HANDLES[0] and not self._keeps_modules:  # a durable function's next turn follows at once
             report_idleness(self._loop, is_idle=True)
         if "action" in request:
-            reply["version"] = snippet_request.VERSION
+            reply["version"] = self._version
         elif threads.has_other_threads() and not self._keeps_modules:
             self._warn_of_listeners()
         if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
@@ -639,19 +672,20 @@ def print_traceback(error: BaseException, name: str, *, quiet: bool = False) -> 
 def read_request() -> dict[str, Any]:
     """Read the next request, in a single host call if all of it is available. Exits the process at EOF."""
     if content := host.read_request():
-        return snippet_request.decode(content) or plain_data.decode(content.encode("latin-1"))
-    request: dict[str, Any] = plain_data.decode(_read_exactly(int.from_bytes(_read_exactly(4), "big")))
-    return request
-
-
-def _read_exactly(size: int) -> bytes:
-    content = bytearray()
-    while len(content) < size:
-        chunk = host.read_input(min(size - len(content), 1 << 20))
-        if not chunk:
-            raise SystemExit(0)
-        content += chunk
-    return bytes(content)
+        if not uploads.PARTS and (request := snippet_request.decode(content)):
+            return request
+        encoded = content.encode("latin-1")
+    else:
+        encoded = uploads.read_exactly(int.from_bytes(uploads.read_exactly(4), "big"))
+    found: dict[str, Any] = (
+        plain_data.decode_with_parts(encoded, uploads.PARTS) if uploads.PARTS else plain_data.decode(encoded)
+    )
+    if "interrupt" not in found:  # a late one can come between an upload and its request
+        uploads.PARTS.clear()
+    if "upload" in found and "action" not in found:
+        uploads.receive(found["upload"], may_refuse=False)
+        return read_request()
+    return found
 
 
 def _write_all(descriptor: int, content: bytes) -> None:

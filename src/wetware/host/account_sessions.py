@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.versions import CURRENT_VERSION
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import EncodeError
 from wetware.cluster.core.policy import CORE_GRANTS, describe_shared_tenants, describe_unknown_grants
@@ -98,6 +99,7 @@ class AccountSessions:
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
         builder.local.revision = PROTOCOL_REVISION
+        builder.local.release = str(CURRENT_VERSION)
         builder.local.max_output = min(grant.limits.output or 0, (1 << 64) - 1)
         builder.local.max_deadline = grant.limits.deadline or 0.0
         allowed = Limits.of(grant.limits.per_process)

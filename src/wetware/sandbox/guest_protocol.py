@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.base import snippet_request
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.losses import Loss, LossKind
-from wetware.sandbox.replies import Snippet, encode_inputs, reported_text, with_length_prefix
+from wetware.sandbox.replies import Snippet, reported_text, with_length_prefix
 from wetware.sandbox.run import as_bytes, files_as_bytes
+from wetware.sandbox.uploads import Upload, encode_with_upload
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -60,6 +61,7 @@ class GuestProtocol:
 
     Attributes:
         is_versioned: Whether it has stated a version, and so needs no `old_guests.py`.
+        takes_uploads: Whether that version has `uploads.py`.
         lacks_background_work: Whether it is too old to leave idle threads out of a save.
         lacks_exit_code: Whether its snippets may have the field `exit_code`, which it must first be taught.
         start_action: The action that precedes its first snippet.
@@ -68,7 +70,7 @@ class GuestProtocol:
 
     def __init__(self, modes: Request, account: str | None) -> None:
         self._modes, self._account = modes, account
-        self.is_versioned = self.lacks_background_work = self.lacks_exit_code = False
+        self.is_versioned = self.takes_uploads = self.lacks_background_work = self.lacks_exit_code = False
         self.start_action: Request = {"action": "prepare"}
         # A kept sandbox's snippets can have their own variables, which an old guest must learn.
         self.old_start_source = old_guests.STEP_ENVIRONMENT_SOURCE if "from_template" in modes else ""
@@ -91,8 +93,8 @@ class GuestProtocol:
             self.start_action["arguments"] = words
         self.old_start_source += old_source
 
-    async def encode(self, request: Request, old_source: str = "") -> bytes:
-        """Encode a request. An old guest also runs `old_source`."""
+    async def encode(self, request: Request, old_source: str = "") -> tuple[Upload | None, bytes]:
+        """Encode a request, like `encode_with_upload`. An old guest also runs `old_source`."""
         if self.lacks_exit_code and "exit_code" in self._modes:
             request = {**request, "exit_code": True}
         if not self.is_versioned:
@@ -100,8 +102,10 @@ class GuestProtocol:
                 request = {**request, "survive_exit": True}
             request = old_guests.translate(request, old_source)
         if len(request) == 2:
-            return plain_request(request["source"], request["name"])
-        return await encode_inputs({"values": {}, "files": {}, **request}, self._account)
+            return None, plain_request(request["source"], request["name"])
+        return await encode_with_upload(
+            {"values": {}, "files": {}, **request}, self._account, takes_uploads=self.takes_uploads
+        )
 
     def read_report(
         self, action: Request, result: Result, reply: Mapping[str, object]
@@ -110,6 +114,7 @@ class GuestProtocol:
         self.lacks_exit_code = "survive_exit" in self._modes and reply.get("version") in (None, 1)
         if "version" in reply:
             self.is_versioned = True
+            self.takes_uploads = reply["version"] == snippet_request.VERSION
         else:
             result, reply = old_guests.split_reply(result)
         if action.get("action") == "after_resume":

@@ -24,6 +24,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import ExceptionInfo
 from wetware.sandbox.result_values import DroppedValue
+from wetware.wasm.buffers import copy_range
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 
@@ -194,7 +195,7 @@ def extracting_reply(output: bytearray, token: str) -> Steps[dict[str, Any] | in
                 return sys.maxsize
             with contextlib.suppress(BundleError):
                 check_name(name)
-                files[name] = bytes(output[end : end + size])
+                files[name] = copy_range(output, end, end + size) if end + size <= arrived else b""
             end += size
             yield 1
     except (ValueError, TypeError, AttributeError):

@@ -34,7 +34,6 @@ from wetware.sandbox.pool_processes import apply_pool_processes
 from wetware.sandbox.replies import (
     SNIPPET_RUNNER_PROGRAM,
     Snippet,
-    encode_inputs,
     exceeded_limit,
     extracting_reply,
     new_token,
@@ -49,6 +48,7 @@ from wetware.sandbox.spawner import Spawner
 from wetware.sandbox.timeout_note import is_timeout, timeout_note
 from wetware.sandbox.tracing import traced_run
 from wetware.sandbox.typed_runs import prepare_leashes, typed_request, typed_result
+from wetware.sandbox.uploads import LARGE_UPLOAD_BYTES, encode_with_upload
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
@@ -287,12 +287,17 @@ async def _start_snippet(
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
     _add_compression(" ".join((source, *fields["fetch"])) if "fetch" in fields else source, options)
+    upload = None
     if any(map(options.get, _REQUEST_ARGUMENTS)) or (fields and not _FAST_FLAGS.issuperset(fields)):
-        request = await initial_request(token, options, account := served_account(node))
+        request = await initial_request(token, options, node)
         request = {**request, **fields, "source": str(source)}
         if options.pop("typed", None):
             request = typed_request(request)
-        content = await encode_inputs(old_guests.translate(request), account)
+        upload, content = await encode_with_upload(
+            old_guests.translate(request),
+            served_account(node),
+            takes_uploads=node.takes_uploads and "script" not in fields,  # that reads its modules' source
+        )
     else:
         for name in ("values", "files", "typed"):
             options.pop(name, None)
@@ -301,9 +306,12 @@ async def _start_snippet(
         if given := options.get("capabilities"):
             names, options["capabilities"] = export_capabilities(given)
         content = with_length_prefix(snippet_request.encode(token, source, names, fields))
-    content += stdin
     options["limits"] = allowed
     program = await snippet_runner_for(node, options)
+    if upload is not None and upload.size >= LARGE_UPLOAD_BYTES:  # a spawn would copy it several times
+        piped = await node.spawn_streamed_run(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
+        return ActiveRun(piped, token, output, on_output, upload.pieces({}, content, stdin))
+    content = content + stdin if upload is None else b"".join(upload.pieces({}, content, stdin))
     spawn = node.spawn_run if on_output is None else node.spawn_streamed_run
     process = await spawn(program, stdin=content, stdout="pipe", stderr="pipe", **options)
     return ActiveRun(process, token, output, on_output)
@@ -334,12 +342,12 @@ async def snippet_runner_for(node: Spawner, options: dict[str, Any]) -> bytes | 
     return await program_with_packages(packages, imports, node=node, isolation=isolation)
 
 
-async def initial_request(token: str, options: dict[str, Any], account: str | None) -> Request:
+async def initial_request(token: str, options: dict[str, Any], node: Spawner) -> Request:
     """Build the first request to an interpreter from `options`.
 
     The options that the request consumes are removed, so that only the arguments for `spawn` remain.
     """
-    files = await files_as_bytes(options.pop("files", None), account)
+    files = await files_as_bytes(options.pop("files", None), served_account(node))
     allowed = Limits.of(options.get("limits")).file_bytes
     if (size := sum(map(len, files.values()))) > allowed:
         raise LimitError(
@@ -356,7 +364,7 @@ async def initial_request(token: str, options: dict[str, Any], account: str | No
     dirs = options.get("dirs") or ()
     request = {
         "token": token,
-        "version": snippet_request.VERSION,
+        "version": snippet_request.VERSION if node.takes_uploads else snippet_request.VERSION_WITHOUT_UPLOADS,
         **snippet_request.default_fields(),
         "values": options.pop("values", None) or {},
         "files": files,

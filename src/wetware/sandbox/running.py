@@ -19,14 +19,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.base.steps import POLL_INTERVAL_SECONDS, Place, UnfinishedError, briefly
-from wetware.errors import BrokenError, LocalError
+from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError
 from wetware.host.process import Process
 from wetware.process.reasons import NodeLost
 from wetware.sandbox.replies import extracting_reply
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable
 
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
@@ -91,6 +91,7 @@ class ActiveRun:
         token: The marker of the snippet's reply in the output; empty for a program, which sends no reply.
         max_output: The maximum number of bytes that a snippet may write, excluding the reply.
         on_output: Called with each chunk of text that the process prints.
+        stdin: The whole input of a process whose standard input is a pipe.
 
     Attributes:
         output: The standard output.
@@ -103,7 +104,9 @@ class ActiveRun:
         token: str = "",
         max_output: int = 0,
         on_output: Callable[[str], object] | None = None,
+        stdin: Iterable[bytes] | None = None,
     ) -> None:
+        self._stdin = stdin
         self.process = process
         self.token = token
         self.max_output = max_output
@@ -117,6 +120,22 @@ class ActiveRun:
         The state is None if the node is lost. The process is killed if this call is cancelled or `on_output`
         raises.
         """
+        if self._stdin is None:
+            return await self._read_to_end()
+        feeding = start_task(self._feed(self._stdin))
+        try:
+            return await self._read_to_end()
+        finally:
+            feeding.cancel()
+
+    async def _feed(self, pieces: Iterable[bytes]) -> None:
+        with contextlib.suppress(BrokenError, ClosedError, RemoteError):  # its exit reason says why
+            for piece in pieces:
+                await self.process.stdin.write(piece)
+            if inspect.isawaitable(closing := self.process.stdin.write_eof()):
+                await closing
+
+    async def _read_to_end(self) -> tuple[ExitReason, ProcessInfo | None]:
         if isinstance(self.process, EndedRun):
             ended = self.process
             self.output += ended.output

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.steps import Steps, UnfinishedError, briefly, in_steps
@@ -21,7 +21,10 @@ from wetware.sandbox.replies import extracting_reply
 from wetware.sandbox.running import read_until_eof
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
+
+    Message: TypeAlias = bytes | Iterable[bytes]
+    """An encoded request, whole or in pieces."""
 
 __all__ = ["SessionStreams"]
 
@@ -61,34 +64,38 @@ class SessionStreams:
         self._decoding: asyncio.Task[None] | None = None
 
     # --- requests
-    def send_and_run(self, request: bytes) -> bool:
+    def send_and_run(self, request: Message) -> bool:
         """Send a request if that is possible without blocking, and run the process immediately.
 
         Return whether the request was sent.
         """
-        if not self._is_local:
+        if not (self._is_local and isinstance(request, bytes)):
             return False
         sent: list[bool] = []
         self._process.executor.run_now(lambda: sent.append(self._send_nowait(request)))
         self._read_available()
         return sent[0]
 
-    async def send(self, request: bytes) -> None:
+    async def send(self, request: Message) -> None:
         """Send a request. If the process is ending, wait for its exit instead."""
-        if not self._send_nowait(request):
-            self._sending = asyncio.ensure_future(self._write(request, self._sending))
-            await asyncio.shield(self._sending)
+        if isinstance(request, bytes):
+            if self._send_nowait(request):
+                return
+            request = [request]
+        self._sending = asyncio.ensure_future(self._write(request, self._sending))
+        await asyncio.shield(self._sending)
 
     def _send_nowait(self, request: bytes) -> bool:
         is_next = self._sending is None or self._sending.done()
         return self._is_local and is_next and self._process.stdin.write_nowait(request)
 
-    async def _write(self, request: bytes, before: asyncio.Future[None] | None) -> None:
+    async def _write(self, request: Iterable[bytes], before: asyncio.Future[None] | None) -> None:
         """Write a request once the previous write, `before`, has finished."""
         if before is not None:
             await before
         try:
-            await self._process.stdin.write(request)
+            for piece in request:
+                await self._process.stdin.write(piece)
         except (BrokenPipeError, RemoteError, BrokenError, ClosedError):
             await asyncio.wait([self.exit])
 

@@ -40,7 +40,9 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.process.reasons import ExitReason
+    from wetware.sandbox.session_streams import Message
     from wetware.sandbox.step_meter import SessionProcess, StepMeter
+    from wetware.sandbox.uploads import Upload
     from wetware.wasm.limits import Limits
 
 __all__ = ["StepRunner"]
@@ -119,7 +121,21 @@ class StepRunner:
         forwarder.forward(result.stdout_bytes, result.stderr_bytes, final=True)
         return result
 
-    async def run(self, message: bytes, seconds: float, max_cpu: float | None) -> Result:
+    async def upload(self, upload: Upload, seconds: float) -> Result:
+        """Send a snippet's upload, which its `seconds` need not cover. Raises like `Upload.raise_refusal`."""
+        streams, cpu = self.streams, self.meter.limits.cpu
+        on_wait, streams.on_wait = streams.on_wait, None  # it follows the snippet's output by position
+        sending = self.run(
+            upload.pieces({"action": "upload"}), seconds + upload.seconds, cpu and cpu + upload.seconds
+        )
+        try:
+            result = await uninterrupted(sending)  # an interrupt would wait behind it, and then kill
+        finally:
+            streams.on_wait = on_wait
+        upload.raise_refusal(streams.reply, self._limits)
+        return result
+
+    async def run(self, message: Message, seconds: float, max_cpu: float | None) -> Result:
         """Send an encoded request, and return its result."""
         self.stop_idle_watch()
         started, used, self.cpu_used = time.monotonic(), self.cpu_used, None
@@ -163,7 +179,7 @@ class StepRunner:
         )
 
     async def _wait_for_reply(
-        self, unsent: bytes, seconds: float, max_cpu: float | None, used: float
+        self, unsent: Message, seconds: float, max_cpu: float | None, used: float
     ) -> tuple[dict[str, object] | None, Limit | None]:
         """Return the reply, or the limit for which to interrupt the snippet; neither after an exit."""
         streams = self.streams

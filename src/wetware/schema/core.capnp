@@ -41,6 +41,8 @@ struct Session {
     # True if the policy accepts only the nodes that it lists. A client then fails over only to those.
     maxLimits @14 :Limits;
     # The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.
+    release @15 :Text;
+    # The node's version, such as "0.4". Empty from nodes before 0.4.
   }
 
   view @3 :Cluster.View;

@@ -1,7 +1,7 @@
 """Hides data-only files from the import system.
 
 Such a file comes from someone who may supply input but no code, such as a program that holds a job queue.
-The host's file tree keeps the mark (`FileTree.add_data_file`), so it holds for every spelling of a path, and
+The host's file tree keeps the mark (`InitialFile.is_data`), so it holds for every spelling of a path, and
 follows links and renames.
 
 Invariants:

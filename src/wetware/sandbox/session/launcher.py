@@ -15,7 +15,7 @@ from wetware.sandbox.call_places import CallPlace
 from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
 from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS, InterpreterSpec, check_session_arguments
 from wetware.sandbox.pool_processes import apply_pool_processes
-from wetware.sandbox.replies import encode_inputs, new_token, served_account
+from wetware.sandbox.replies import new_token, served_account
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
     export_capabilities,
@@ -29,6 +29,7 @@ from wetware.sandbox.step_meter import StepMeter
 from wetware.sandbox.step_runner import StepRunner
 from wetware.sandbox.tracing import trace_calls
 from wetware.sandbox.typed_runs import prepare_leashes, sealed_values
+from wetware.sandbox.uploads import LARGE_UPLOAD_BYTES, encode_with_upload
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -182,7 +183,10 @@ class Launcher:
             steps.streams.exit.add_done_callback(lambda _: installer.cancel())
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
-            await steps.streams.send(await encode_inputs(first, served_account(node)))
+            upload, message = await encode_with_upload(
+                first, served_account(node), takes_uploads=node.takes_uploads and resumed is None
+            )
+            await steps.streams.send(message if upload is None else upload.pieces({}, message))
             if program is not plain:
                 # A module's start function runs in every process. It must not keep the user from the files.
                 await steps.run(plain_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)
@@ -202,13 +206,14 @@ class Launcher:
             calls=calls,
             call_place=self._call_place,
             installer=installer,
+            upload_seconds=upload.seconds if upload and upload.size >= LARGE_UPLOAD_BYTES else 0.0,
         )
 
     async def _first_request(
         self, guest: GuestProtocol, options: dict[str, object], resumed: SavedSession | None, *, renewed: bool
     ) -> dict[str, object]:
         """Move the inputs from the options of the spawn into the first request."""
-        request = await initial_request(new_token(), options, served_account(self.node))
+        request = await initial_request(new_token(), options, self.node)
         if self.spec.get("typed"):
             request |= {"values": {}, "typed_values": sealed_values(request["values"])}
         first = guest.first_request(request, is_new=resumed is None)

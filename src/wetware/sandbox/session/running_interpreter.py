@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.step_runner import StepRunner
     from wetware.sandbox.traced_calls import TracedCalls
+    from wetware.sandbox.uploads import Upload
     from wetware.schema.sandbox_capnp import Ports
 
 __all__ = ["RunningInterpreter"]
@@ -84,6 +85,7 @@ class RunningInterpreter:
         calls, call_place: The traces of those calls, and where they run.
         installer: Serves its pip.
         listener: Its owner, if it has one.
+        upload_seconds: `Upload.seconds` of its first request, if that was large.
         is_ready: Whether its start-up is complete.
     """
 
@@ -97,6 +99,7 @@ class RunningInterpreter:
     call_place: CallPlace | None
     installer: Installer | None
     listener: Listener | None = None
+    upload_seconds: float = 0.0
     is_ready: bool = False
     _startup: Result | None = None  # until the first snippet reports it
     _connections: int = 0
@@ -131,7 +134,7 @@ class RunningInterpreter:
             if not self.is_ready:
                 try:
                     self._startup = self._startup or await self._run_action(
-                        self.guest.start_action, seconds, self.guest.old_start_source
+                        self.guest.start_action, seconds + self.upload_seconds, self.guest.old_start_source
                     )
                     if self.guest.lacks_exit_code and self._startup.ok:
                         await self.steps.run(
@@ -139,6 +142,8 @@ class RunningInterpreter:
                         )
                     if self.listener is not None:
                         await self.listener.on_started(self)
+                    if self.upload_seconds and self.steps.ended is None:  # the node copies the files
+                        await self.wait_for_files()
                     self.is_ready = True
                 finally:
                     self.watch_cpu()
@@ -149,11 +154,11 @@ class RunningInterpreter:
 
     async def wait_for_files(self) -> None:
         """Wait until replaced files are in place. Only `Listener.on_started` may call this."""
-        await self._run_action({"action": "wait_for_files"}, DEFAULT_DEADLINE_SECONDS)
+        await self._run_action({"action": "wait_for_files"}, DEFAULT_DEADLINE_SECONDS + self.upload_seconds)
 
     async def _run_action(self, action: Request, seconds: float, old_source: str = "") -> Result:
         """Run an action; an old guest also runs `old_source`."""
-        message = await self.guest.encode({"source": "", "name": "<start>", **action}, old_source)
+        _, message = await self.guest.encode({"source": "", "name": "<start>", **action}, old_source)
         result = await self.steps.run(message, seconds, None)
         result, losses = self.guest.read_report(action, result, self.steps.streams.reply)
         if self.listener is not None:
@@ -172,7 +177,8 @@ class RunningInterpreter:
                 await self._start_up(max(seconds, DEFAULT_DEADLINE_SECONDS if steps.has_step_limits else 0))
             async with self._lock:
                 try:
-                    running = self._run_snippet(await self.guest.encode(request), seconds, on_output)
+                    upload, message = await self.guest.encode(request)
+                    running = self._run_snippet(upload, message, seconds, on_output)
                     result = await (self.call_place.step(running) if self.call_place else running)
                 finally:
                     self.watch_cpu()
@@ -181,8 +187,12 @@ class RunningInterpreter:
         return result
 
     async def _run_snippet(
-        self, message: bytes, seconds: float, on_output: Callable[[str], object] | None
+        self, upload: Upload | None, message: bytes, seconds: float, on_output: Callable[[str], object] | None
     ) -> Result:
+        if upload is not None and self.steps.ended is None:
+            uploaded = await self.steps.upload(upload, seconds)
+            if not uploaded.ok:
+                return uploaded
         startup = self._startup
         self._startup = None
         if startup is not None:

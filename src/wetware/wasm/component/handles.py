@@ -22,7 +22,7 @@ from wetware.wasm.files.file_types import FileUser
 from wetware.wasm.traps import EndOfProcess, trap
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
@@ -71,6 +71,7 @@ class Handles:
         socket_events: The changes to its sockets on the loopback; None until it has one.
         memory: The charges for the resources and their buffers.
         on_files: If the files outlive the process, this gets the tree before each reply, and at the end.
+        upload: The unfinished call of `wasi2/input_files.py`, if any.
     """
 
     __slots__ = (
@@ -88,6 +89,7 @@ class Handles:
         "snippet_input",
         "socket_events",
         "tree",
+        "upload",
         "user",
     )
 
@@ -100,6 +102,7 @@ class Handles:
         self.tree: FileTree | None = None
         self.on_files: Callable[[FileTree], object] | None = None
         self.snippet_input: BytesInput | None = None
+        self.upload: Generator[None, None, str] | None = None
         self.loopback: Loopback | None = None
         self.socket_events: SocketEvents | None = None
         self._capacity = 0
@@ -186,7 +189,7 @@ class Handles:
             _close_resource(resource)
         self._objects.clear()
         self._types.clear()
-        self.snippet_input = None
+        self.snippet_input = self.upload = None
         with self.lock:
             if keep := self.on_files is not None:
                 self.report_files()

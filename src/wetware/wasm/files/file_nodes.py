@@ -98,7 +98,7 @@ class Node:
         names: The number of hard links.
         users: The number of open descriptors.
         version: The number of modifications.
-        data_only: Whether `FileTree.add_data_file` created it. Rewriting the content does not change this.
+        data_only: Whether `InitialFile.is_data` has marked it. Rewriting the content does not change this.
     """
 
     __slots__ = (

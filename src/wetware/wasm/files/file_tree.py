@@ -19,7 +19,7 @@ import contextlib
 import posixpath
 import stat
 import threading
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
@@ -48,11 +48,12 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import DIRENT_HEADER
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
+    from wetware.wasm.buffers import Chunks
     from wetware.wasm.files.file_types import Stat
 
-__all__ = ["FileTree", "SavedFile"]
+__all__ = ["FileTree", "InitialFile", "RefusedFileError", "SavedFile"]
 
 MAX_OPEN_FILES: Final = 1024
 """The maximum number of open files in a tree."""
@@ -61,6 +62,22 @@ _FREE_ANCESTORS: Final = 8
 _ROOT_FD: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
+
+
+class InitialFile(NamedTuple):
+    """One of a request's files. With `is_data`, it replaces nothing and must never be found as code."""
+
+    path: str
+    content: Chunks | bytearray
+    is_data: bool = False
+
+
+class RefusedFileError(FileError):
+    """The `InitialFile` at `path` cannot be written."""
+
+    def __init__(self, errno: int, path: str) -> None:
+        super().__init__(errno)
+        self.path = path
 
 
 class FileTree(TreeLocks):
@@ -133,7 +150,7 @@ class FileTree(TreeLocks):
         with contextlib.suppress(FileError):  # the memory is full, or a file has one of the names
             existing = self._storage.inodes
             above, name = self._make_parents(path)
-            self._put_entry(above, name, None)
+            self._get_or_create(above, name, abi.FILETYPE_DIRECTORY)
             self._standard[path] = above[-1] if above[-1].inode > existing else None
         self.changed.possible = possible
 
@@ -150,27 +167,55 @@ class FileTree(TreeLocks):
                     (outer, inner) if outer and inner and inner.is_folder and not inner.content else (),
                 )
 
-    def add_initial_file(self, path: str, content: bytes) -> None:
-        """Write a file and any missing parents, without marking it as changed. Raises `FileError`."""
-        above, name = self._make_parents(path)
-        node = self._put_entry(above, name, content)
-        if node.space is self._top.space:
-            self.changed.mark_unchanged(posixpath.normpath(path).lstrip("/"), node)
+    def add_initial_files(self, files: Sequence[InitialFile]) -> None:
+        """Write files and any missing parents, without marking them as changed.
 
-    def add_data_file(self, path: str, content: bytes) -> None:
-        """Like `add_initial_file`, for a file that replaces nothing and must never be found as code."""
+        If this raises `RefusedFileError`, no file has changed.
+        """
+        existing, nodes, path = self._storage.inodes, dict[str, Node](), ""
+        contents: dict[Node, Chunks | bytearray] = {}
+        try:
+            for path, content, is_data in files:
+                node = nodes[path] = self._file_to_replace(path, is_data=is_data)
+                contents[node] = content
+            self._storage.replace_contents(contents)
+        except FileError as error:
+            for each in reversed([*nodes, path]):
+                self._remove_new_entries(each, existing)
+            raise RefusedFileError(error.number, path) from None
+        for path, node in nodes.items():
+            if node.space is self._top.space:
+                self.changed.mark_unchanged(posixpath.normpath(path).lstrip("/"), node)
+
+    def _file_to_replace(self, path: str, *, is_data: bool) -> Node:
         existing = self._storage.inodes
         above, name = self._make_parents(path)
-        if name in above[-1].content:
+        if is_data and name in above[-1].content:
             raise FileError(abi.EEXIST)
-        self.add_initial_file(path, content)
-        for node in (*above, above[-1].content[name]):
+        file = self._get_or_create(above, name, abi.FILETYPE_REGULAR)
+        if file.kind != abi.FILETYPE_REGULAR:
+            raise FileError(abi.EISDIR)
+        check_writable(file)
+        for node in (*above, file) if is_data else ():
             # Also new folders: even an empty one can be imported, as a namespace package.
             if node.space.writable and node.inode > existing:
                 node.data_only = self.has_data_files = True
+        return file
+
+    def _remove_new_entries(self, path: str, existing: int) -> None:
+        """Remove the file and the empty folders on a path whose inode numbers are above `existing`."""
+        entries, folder = [], self._top
+        for name in (part for part in path.split("/") if part not in ("", ".")):
+            if not folder.is_folder or (node := folder.content.get(name)) is None:
+                break
+            entries.append((folder, name, node))
+            folder = node
+        for folder, name, node in reversed(entries):
+            if node.space.writable and node.inode > existing and not node.content:
+                self._storage.unlink(folder, name)
 
     def is_data_only(self, descriptor: int) -> bool:
-        """Return whether `add_data_file` created an open file, or an open folder and everything in it."""
+        """Return whether `InitialFile.is_data` marks an open file, or an open folder and everything in it."""
         node = self._open[descriptor].node
         return node.data_only and (not node.is_folder or all(each.data_only for _, each in walk("", node)))
 
@@ -288,18 +333,9 @@ class FileTree(TreeLocks):
                 raise FileError(abi.ENOTDIR)
         return above, name
 
-    def _put_entry(self, above: list[Node], name: str, content: bytes | None) -> Node:
-        """Create or overwrite a file, or create a folder if `content` is None."""
-        kind = abi.FILETYPE_DIRECTORY if content is None else abi.FILETYPE_REGULAR
-        node = above[-1].content.get(name) or self._storage.create(above, name, kind, self.user.umask)
-        if content is not None:
-            if node.kind != kind:
-                raise FileError(abi.EISDIR)
-            check_writable(node)
-            self._storage.prepare_write(node, len(content) - len(node.content), 0, len(content))
-            node.resize(0)
-            node.write(0, content)
-        return node
+    def _get_or_create(self, above: list[Node], name: str, kind: int) -> Node:
+        """Return an entry, which is created with this kind if it is missing."""
+        return above[-1].content.get(name) or self._storage.create(above, name, kind, self.user.umask)
 
     # --- names
     def _find(self, at: int, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:

@@ -11,6 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import time
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.files.changed_files import ChangedFiles
@@ -21,8 +22,9 @@ from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
+    from wetware.wasm.buffers import Chunks
     from wetware.wasm.files.tree_changes import TreeJournal
 
 __all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]
@@ -212,6 +214,22 @@ class TreeStorage:
         if self.journal is not None:
             self.journal.edit(node, start, end)
         self._touch(node)
+
+    def replace_contents(self, contents: Mapping[Node, Chunks | bytearray]) -> None:
+        """Give all files their new content, or raise `FileError`: `EFBIG` if a space is too small."""
+        growth = Counter[StorageSpace]()
+        for node, content in contents.items():
+            growth[node.space] += len(content) - len(node.content)
+            if node in self.changed.unsent:
+                self.changed.preserve(node)
+        for space, more in growth.items():
+            if more > 0 and space.size is not None and space.used + more > space.size:
+                raise FileError(abi.EFBIG)
+        self._grow(growth.total())
+        for node, content in contents.items():
+            node.space.used += len(content) - len(node.content)
+            self.prepare_write(node, 0, 0, len(content))
+            node.content = content
 
     def resize(self, node: Node, size: int) -> None:
         """Truncate a file, or extend it with zeros. Raises `FileError`."""

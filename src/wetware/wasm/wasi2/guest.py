@@ -12,7 +12,6 @@ import posixpath
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.base.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
@@ -27,6 +26,7 @@ from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.descriptors import granted_directories
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
+from wetware.wasm.wasi2.input_files import put_file, receive_files
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 from wetware.wasm.wasi2.snippet_input import set_snippet_input
 
@@ -260,18 +260,8 @@ def _file_usage_flags(caller: Caller) -> int:
 def _put_file(caller: Caller, path: str, content: bytes) -> None:
     if path == STDIN_PATH:
         set_snippet_input(caller, content)
-        return
-    tree, name = tree_of(caller), path.removeprefix(DATA_FILE_PREFIX)
-    # bash's `source NAME` prefers a file on `PATH` to the queue's own, and needs no permission to execute it.
-    if name != path and f"{posixpath.normpath(f'/{name}').lstrip('/')}/".startswith("tmp/.local/"):
-        raise trap(f"{name[:200]!r} cannot be written: that folder is for installed code: use another name")
-    if tree is not None:
-        tree.user = caller.handles.user
-        try:
-            (tree.add_initial_file if name == path else tree.add_data_file)(name, content)
-        except FileError as error:
-            why = "the queue has that path: use another name" if error.code == "exist" else error.code
-            raise trap(f"{name[:200]!r} cannot be written: {why}") from None
+    else:
+        put_file(caller, path, content)
 
 
 def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:
@@ -411,6 +401,7 @@ HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "code": ComponentFunction(_module_bytecode, impersonal=True),
     "files": NoArgumentFunction(_file_usage_flags),
     "put-file": _file_function(_put_file),
+    "receive-files": _file_function(receive_files),
     "changed-files": _file_function(_changed_files),
     "print-files": _file_function(_print_changed_files),
     "forget-directories": ComponentFunction(_forget_directories),

@@ -311,6 +311,7 @@ _HOST: Final = {
     "code": _function(_PATH, returns=_LATIN_1, if_too_long=""),
     "files": _function(returns=U32),
     "put-file": _function(_PATH, _WHOLE_CONTENT),
+    "receive-files": _function(U32, BOOL, returns=_TEXT),
     "print-files": _function(U32, returns=S32),
     "spawn-process": _function(*[_WORDS] * 4, S32, S32, U64, returns=S32, if_too_long=-_E2BIG),
     "control-process": _function(U32, S64, S64, returns=S64),

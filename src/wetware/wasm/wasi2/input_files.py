@@ -1,0 +1,127 @@
+"""Reads a request's files from a process's standard input into its tree, without the guest's memory.
+
+Invariants:
+
+1. A file is charged before it is read. After a refusal, the rest is read and discarded.
+2. The files appear together, once the last byte has arrived, or not at all.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
+from wetware.wasm.buffers import CHUNK_BYTES, Chunks
+from wetware.wasm.component.hostcall import BLOCKED, Blocked
+from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
+from wetware.wasm.files.file_types import MAX_PATH_BYTES
+from wetware.wasm.files.tree_storage import ENTRY_BYTES
+from wetware.wasm.traps import trap
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.descriptors import tree_of
+from wetware.wasm.wasi2.signatures import MAX_READ_BYTES
+
+if TYPE_CHECKING:
+    from collections.abc import Generator, Sequence
+
+    from wetware.wasm.caller import Caller
+
+__all__ = ["put_file", "receive_files"]
+
+_LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
+
+
+def receive_files(caller: Caller, count: int, may_refuse: bool) -> str | Blocked:
+    """Perform `receive-files`. The caller holds the lock on the files."""
+    handles = caller.handles
+    steps = handles.upload or _receiving(caller, count)
+    handles.upload = None
+    try:
+        next(steps)
+    except StopIteration as stop:
+        refusal: str = stop.value
+    else:
+        handles.upload = steps
+        return BLOCKED
+    if not may_refuse:
+        _end_if_refused(refusal)
+    handles.report_files()  # now, or a short timeout of the snippet would have to cover it
+    return refusal
+
+
+def put_file(caller: Caller, path: str, content: bytes) -> None:
+    """Create one file, for an interpreter or a client that has no uploads."""
+    _end_if_refused(_add_files(caller, [_initial_file(path, Chunks(content))]))
+
+
+def _end_if_refused(refusal: str) -> None:
+    if refusal in _LIMIT_BY_ERRNO.values():
+        raise trap(f"the input files cannot be written: they exceed the limit `{refusal}`")
+    if refusal:
+        raise trap(refusal)
+
+
+def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
+    memory, files = caller.handles.memory, list[InitialFile]()
+    held, refusal = 0, ""
+    for _ in range(count):
+        name_size, size = FILE_HEADER.unpack(bytes((yield from _reading(caller, FILE_HEADER.size))))
+        held += ENTRY_BYTES + 4 * name_size + size
+        if not refusal and name_size > MAX_PATH_BYTES:
+            refusal = f"a file name has {name_size} bytes (maximum {MAX_PATH_BYTES})"
+        if not refusal and not memory.hold(receive_files, held):
+            refusal = REFUSED_FOR_MEMORY
+        name = bytes((yield from _reading(caller, name_size, keeps=not refusal)))
+        content = yield from _reading(caller, size, keeps=not refusal)
+        if not refusal:
+            try:
+                files.append(_initial_file(name.decode(), content))
+            except UnicodeDecodeError:
+                refusal = f"the file name {name[:200]!r} is not UTF-8"
+    memory.hold(receive_files, 0)  # the tree charges for them instead
+    return refusal or _add_files(caller, files)
+
+
+def _reading(caller: Caller, size: int, *, keeps: bool = True) -> Generator[None, None, Chunks]:
+    content, done = Chunks(), 0
+    while done < size:
+        source = caller.inputs.get(0)
+        limit = min(size - done, MAX_READ_BYTES - done % CHUNK_BYTES)
+        try:
+            piece = b"" if source is None else source.read(caller, limit)
+        except OSError:
+            piece = b""
+        if piece is None:
+            yield
+        elif not piece:
+            raise trap("its input ended in the middle of a file")
+        else:
+            if keeps:
+                content.write(done, piece)
+            done += len(piece)
+    return content
+
+
+def _initial_file(path: str, content: Chunks) -> InitialFile:
+    name = path.removeprefix(DATA_FILE_PREFIX)
+    return InitialFile(
+        name, content if len(content) >= CHUNK_BYTES else bytearray(bytes(content)), name != path
+    )
+
+
+def _add_files(caller: Caller, files: Sequence[InitialFile]) -> str:
+    """Add all files and return "", or add none and return why."""
+    for path, _, is_data in files:
+        # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
+        if is_data and f"{posixpath.normpath(f'/{path}').lstrip('/')}/".startswith("tmp/.local/"):
+            return f"{path[:200]!r} cannot be written: that folder is for installed code: use another name"
+    if (tree := tree_of(caller)) is not None:
+        tree.user = caller.handles.user
+        try:
+            tree.add_initial_files(files)
+        except RefusedFileError as error:
+            why = "the queue has that path: use another name" if error.code == "exist" else error.code
+            return _LIMIT_BY_ERRNO.get(error.number) or f"{error.path[:200]!r} cannot be written: {why}"
+    return ""

@@ -1,0 +1,141 @@
+"""A step's files and large bytes arrive raw, and either all of them or none."""
+
+import asyncio
+import hashlib
+import random
+import tracemalloc
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from isolated_node import BOTH_WAYS
+
+from wetware import LimitError, LocalError, Node
+from wetware.sandbox import uploads
+
+pytestmark = PYTHON_GUESTS
+BLOCKING = pytest.mark.parametrize("form", ["blocking"])
+
+MIB = 1 << 20
+DATA = random.Random(1).randbytes(3 * MIB + 17)
+DIGEST = hashlib.md5(DATA).hexdigest()  # noqa: S324
+DIGEST_OF_FILE = "import hashlib; hashlib.md5(open('in/a', 'rb').read()).hexdigest()"
+LISTING = "import glob; {p: open(p).read(9) for p in glob.glob('d/**/*.*', recursive=True)}, glob.glob('d/*')"
+
+
+@pytest.fixture
+async def node(shared_node):
+    async with shared_node(Node) as running:
+        yield running
+
+
+@pytest.mark.slow
+@BLOCKING
+def test_files_and_bytes_of_any_size_arrive_whole(sandbox):
+    sizes = [0, 1, 65_535, 65_536, 65_537, 262_144, 300_001]
+    files = {f"in/{size}": DATA[:size] for size in sizes} | {"in/a": DATA, "/tmp/é": "é"}
+    values = {"v": [DATA[:70_000], {"$part": 0}, {1: bytearray(DATA[9:80_000])}, DATA[:70_000]]}
+    with sandbox() as box:
+        result = box.run(
+            "import sys; v, sys.stdin.buffer.read()", files=files, values=values, stdin=DATA[:MIB]
+        )
+        assert (result.value, result.files) == ([values["v"], DATA[:MIB]], {})
+        assert box.run(DIGEST_OF_FILE).value == DIGEST
+        assert [box.files.read(f"in/{size}") for size in sizes] == [DATA[:size] for size in sizes]
+        assert box.files.read("/tmp/é") == "é".encode()
+
+
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_input_files_need_no_memory_in_the_interpreter(node, isolation):
+    options = {"limits": {"memory": 128 * MIB, "files": 64 * MIB}, "isolation": isolation}
+    files, source = {"a": DATA * 20}, "import os, sys; os.path.getsize('a'), sys.stdin.read()"
+    assert (await node.run(source, files=files, stdin="x", **options)).value == [20 * len(DATA), "x"]
+    async with node.interpreter(files=files, values={"v": DATA}, **options) as python:
+        assert (await python.run(source)).value == [20 * len(DATA), ""]
+        assert (await python.run("len(v)")).value == len(DATA)
+
+
+@pytest.mark.slow
+async def test_file_goes_in_and_out_of_a_run_with_twice_its_size(node):
+    files, limits = {"a": DATA * 10}, {"files": 32 * MIB}
+    await node.run("1", files={"a": DATA}, isolation="process")
+    tracemalloc.start()
+    try:
+        result = await node.run(
+            "import os; os.rename('a', 'b')", files=files, limits=limits, isolation="process"
+        )
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert result.files == {"b": files["a"]}
+    assert peak < 2.3 * len(files["a"])  # a growing buffer has spare capacity, which is never touched
+
+
+@pytest.mark.slow
+def test_remote_run_takes_large_files(cluster):
+    node = cluster.wait(cluster.ada.reached())
+    result = cluster.wait(node.run(DIGEST_OF_FILE, files={"in/a": DATA}))
+    assert result.value == DIGEST
+
+
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_refused_inputs_leave_the_session_as_it_was(node, isolation):
+    limits = {"memory": 96 * MIB, "files": 4 * MIB}
+    async with node.interpreter(limits=limits, isolation=isolation, values={"v": 1}) as python:
+        await python.run("", files={"d/old.txt": "old", "full": DATA})
+        for files, value, error, text in [
+            ({"more": DATA}, DATA, LimitError, "limit `files`"),
+            ({"/tmp/more": bytes(100 * MIB), "after": "x"}, 2, LimitError, "limit `memory`"),
+            ({}, bytes(100 * MIB), LimitError, "limit `memory`"),
+            ({"d/old.txt/below": ""}, 2, LocalError, "'d/old.txt/below' cannot be written: not-directory"),
+            ({"d/new": ""}, 2, LocalError, "'d/new' cannot be written: is-directory"),
+            ({"/dev/more": ""}, 2, LocalError, "'/dev/more' cannot be written: read-only"),
+            ({"d/other/" + "x" * 256: ""}, 2, LocalError, "cannot be written: name-too-long"),
+            ({"x/" * 3000: DATA}, 2, LocalError, "a file name has 6000 bytes"),
+            ({"\ud800": ""}, 2, LocalError, "is not UTF-8"),
+        ]:
+            given = {"d/old.txt": "new", "d/new/new.txt": "new", **files}
+            with pytest.raises(error, match=text):
+                await python.run("v = 3", files=given, values={"v": value})
+            result = await python.run(LISTING + ", v")
+            assert (result.value, result.files) == ([{"d/old.txt": "old"}, ["d/old.txt"], 1], {})
+        # What a replaced file frees counts, in any order.
+        assert (await python.run("v", files={"more": DATA, "full": ""})).value == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_neither_a_timeout_nor_a_cancellation_cuts_an_upload(node, isolation, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 0.0)
+    monkeypatch.setattr(uploads, "_MIN_BYTES_PER_SECOND", 1000)
+    async with node.interpreter(isolation=isolation, values={"v": 1}) as python:
+        await python.run("")
+        stdin, has_begun = python._owner.running.steps.process.stdin, asyncio.Event()
+
+        async def write_slowly(self, content, real=type(stdin).write):
+            has_begun.set()
+            await asyncio.sleep(0.05)
+            await real(self, content)
+
+        monkeypatch.setattr(type(stdin), "write", write_slowly)
+        step = asyncio.create_task(
+            python.run("v = 2", files={"in/a": DATA}, values={"w": DATA}, timeout=0.01)
+        )
+        await has_begun.wait()
+        step.cancel()
+        await asyncio.wait([step])
+        assert (await python.run(DIGEST_OF_FILE + ", v")).value == [DIGEST, 1]
+
+
+@pytest.mark.slow
+async def test_node_without_uploads_gets_text_and_refuses_what_would_end_it(node, monkeypatch):
+    monkeypatch.setattr(Node, "takes_uploads", False)
+    monkeypatch.setattr(uploads, "_MAX_FILE_TEXT_BYTES", 5 * MIB)
+    async with node.interpreter(files={"in/a": DATA}) as python:
+        assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == [
+            DIGEST,
+            len(DATA),
+        ]
+        assert not python.guest.takes_uploads
+        with pytest.raises(LimitError, match=r"use `files\.write`"):
+            await python.run("", files={"b": b"\xff" * 3 * MIB})
+        assert (await python.run("len(v)", files={"b": b"a" * 3 * MIB})).value == len(DATA)
