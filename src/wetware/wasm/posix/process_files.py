@@ -13,14 +13,14 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
 from wetware.wasm.files.file_types import DEFAULT_UMASK, ENXIO, FileError, FileUser, Stat
+from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
+from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
-from wetware.wasm.posix.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.posix.tool_settings import normalized
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import entries
-from wetware.wasm.wasi2.descriptors import Descriptor
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -162,10 +162,7 @@ class ProcessFiles(DescriptorTable):
                 self._prepare_creation(place)
             elif not exclusive:
                 check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
-            number, store = None, self.sandbox.store
-            if store is not None and store is files and oflags == DIRECTORY and read and not write:
-                number = store.open_to_read(directory, follow, inside, folder=True)
-            number = number or files.open(directory, follow, inside, oflags, read=read, write=write)
+            number = files.open(directory, follow, inside, oflags, read=read, write=write)
             new = describe(Descriptor(files, number, access_flags(read=read, write=write)), absolute)
             try:
                 if oflags & CREATE and mode != _FILE_MODE:
