@@ -17,7 +17,7 @@ BLOCKING = pytest.mark.parametrize("form", ["blocking"])
 
 MIB = 1 << 20
 DATA = random.Random(1).randbytes(3 * MIB + 17)
-DIGEST = hashlib.md5(DATA).hexdigest()  # noqa: S324
+DIGEST = hashlib.md5(DATA).hexdigest()
 DIGEST_OF_FILE = "import hashlib; hashlib.md5(open('in/a', 'rb').read()).hexdigest()"
 LISTING = "import glob; {p: open(p).read(9) for p in glob.glob('d/**/*.*', recursive=True)}, glob.glob('d/*')"
 
@@ -40,6 +40,8 @@ def test_files_and_bytes_of_any_size_arrive_whole(sandbox):
         )
         assert (result.value, result.files) == ([values["v"], DATA[:MIB]], {})
         assert box.run(DIGEST_OF_FILE).value == DIGEST
+        box.files.write("in/a", DATA[::-1])
+        assert box.files.read("in/a") == DATA[::-1]
         assert [box.files.read(f"in/{size}") for size in sizes] == [DATA[:size] for size in sizes]
         assert box.files.read("/tmp/é") == "é".encode()
 
@@ -110,8 +112,9 @@ async def test_neither_a_timeout_nor_a_cancellation_cuts_an_upload(node, isolati
     async with node.interpreter(isolation=isolation, values={"v": 1}) as python:
         await python.run("")
         stdin, has_begun = python._owner.running.steps.process.stdin, asyncio.Event()
+        real = type(stdin).write
 
-        async def write_slowly(self, content, real=type(stdin).write):
+        async def write_slowly(self, content):
             has_begun.set()
             await asyncio.sleep(0.05)
             await real(self, content)

@@ -20,6 +20,7 @@ from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation.file_mirror import FileMirror
 from wetware.wasm.isolation.messages import U64, encode_message
 from wetware.wasm.limits import Limits
+from wetware.wasm.wasi import abi
 
 PATHS = ["a", "b", "a/a", "a/b", "b/a", "tmp/a", "tmp/b", "tmp/a/a", "mnt", "mnt/data", "mnt/data/a"]
 PATHS += ["tmp/.local", "tmp/.local/bin", "tmp/.local/bin/a", "usr/cache/a"]
@@ -187,3 +188,30 @@ async def test_changes_left_by_an_ended_worker_get_bounded_time(monkeypatch):
     assert await files_after_end() == 10
     monkeypatch.setattr("wetware.wasm.isolation.file_mirror._MAX_UNCHARGED_NS", -1)
     assert await files_after_end() == 0
+
+
+@pytest.mark.seeds(range(300), quick=10)
+def test_reported_files_include_every_difference_and_nothing_that_is_gone(seed):
+    rng, tree, opened, before = random.Random(seed), new_tree(), [3], {}
+    for _ in range(30):
+        for _ in range(rng.randrange(12)):
+            change_randomly(tree, rng, opened)
+        files = {path: each for path, each in contents(tree).items() if not path.startswith("tmp/")}
+        now = {path: (each[0], each[-1]) for path, each in files.items() if each[1] == abi.FILETYPE_REGULAR}
+        reported = dict(tree.changed.take())
+        assert reported == {path: len(now[path][1]) for path in reported}
+        uploads = {path for path in now if set(now[path][1]) <= set(b"x")}
+        assert {path for path in now if now[path] != before.get(path)} - uploads <= reported.keys()
+        assert not list(tree.changed.take())
+        before = now
+
+
+def test_finding_one_change_visits_only_its_folders():
+    tree = new_tree()
+    for path in "a/b/file", "a/other/file", "other/file":
+        add_initial_file(tree, path, b"")
+    assert not list(tree.changed.take())
+    top = tree.get_open_file(3).node
+    top.content["other"].content = top.content["a"].content["other"].content = None  # a visit would fail
+    tree.write(tree.open(3, 0, "a/b/file", 0, read=False, write=True), b"x", 0)
+    assert list(tree.changed.take()) == [("a/b/file", 1)]

@@ -13,16 +13,16 @@ import mimetypes
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import PurePosixPath
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.snippet_request import MAX_VALUE_BYTES
 from wetware.base.units import format_size
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.result import replaced
-from wetware.sandbox.result_values import plain_field
+from wetware.sandbox.result_values import LazyField, plain_field, unread_field, unread_files
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Sequence, Sized
 
     from wetware.sandbox.result import Result
 
@@ -76,6 +76,14 @@ class Attachment:
     media_type: str
     content: bytes
     is_displayed: bool = False
+
+    @property
+    def size(self) -> int:
+        """The length of `content`. A file's content is built only when it is read."""
+        return len(cast("Sized", unread_field(self, "content")))
+
+
+setattr(Attachment, "content", LazyField(vars(Attachment)["content"]))  # noqa: B010 - it keeps its type
 
 
 class _LargeInteger(int):
@@ -162,14 +170,15 @@ def join_texts(*texts: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
 def attachments_of(result: Result) -> list[Attachment]:
     """Return what a step displayed and wrote, except the caches of Python's tools, and git's own files."""
     files: dict[str, Attachment] = {}
-    for given, content in islice(result.files.items(), MAX_ATTACHMENTS):
+    written = unread_files(result)
+    for given, content in islice(written.items(), MAX_ATTACHMENTS):
         path = PurePosixPath(name := encodable(given))
         if _UNREPORTED_DIRECTORIES.isdisjoint(path.parts[:-1]):
             while name in files:  # escaping can make two names equal
                 name += f"~{len(files)}"
             # Not `guess_type(name)`, which parses a URL and can raise.
             media_type, _ = mimetypes.guess_type(f"file{path.suffix if path.suffix[1:].isalnum() else ''}")
-            files[name] = Attachment(name, media_type or _UNKNOWN_TYPE, content)
+            files[name] = Attachment(name, media_type or _UNKNOWN_TYPE, cast("bytes", content))
     displayed = []
     for number, forms in enumerate(filter(None, result.display[:MAX_ATTACHMENTS]), 1):
         media_type = next((each for each in _DISPLAY_SUFFIXES if each in forms), _UNKNOWN_TYPE)
@@ -179,7 +188,7 @@ def attachments_of(result: Result) -> list[Attachment]:
             name = f"_{name}"
         content = form if isinstance(form, bytes) else encodable(form).encode()
         displayed.append(Attachment(name, media_type, content, is_displayed=True))
-    if omitted := sum(max(0, len(each) - MAX_ATTACHMENTS) for each in (result.files, result.display)):
+    if omitted := sum(max(0, len(each) - MAX_ATTACHMENTS) for each in (written, result.display)):
         text = f"A step returns at most {MAX_ATTACHMENTS} files and as many pictures: put more in an archive."
         # No file's name begins with a slash.
         notice = Attachment(f"/{omitted} more were omitted", "text/plain", text.encode())
@@ -190,7 +199,7 @@ def attachments_of(result: Result) -> list[Attachment]:
 def describe_attachments(attachments: Sequence[Attachment]) -> str:
     """Name the first attachments, each on a line of its own. A cloned repository would fill the answer."""
     lines = [
-        f"{'Displayed' if each.is_displayed else 'Wrote'} {each.name} ({format_size(len(each.content))})"
+        f"{'Displayed' if each.is_displayed else 'Wrote'} {each.name} ({format_size(each.size)})"
         for each in attachments[:_MAX_NAMED_ATTACHMENTS]
     ]
     if more := len(attachments) - len(lines):

@@ -65,6 +65,12 @@ class SandboxFiles(Files):
 
         return await self._use(call)
 
+    async def _write_at(self, path: str | os.PathLike[str], offset: int, content: memoryview) -> None:
+        async def call(backend: Backend) -> None:
+            await (await backend.files())._write_at(_inside(backend, path), offset, content)  # noqa: SLF001 - as above
+
+        await self._use(call)
+
 
 class AsyncCommand:
     """A command in the background. `async for` yields its `Output`, and leaving `async with` kills it.

@@ -61,6 +61,9 @@ class RemoteFiles:
     def is_saved(self, _snapshot: SavedSession) -> bool:
         return False
 
+    def serve_results(self) -> None:
+        """Do nothing: a result must have its files after the connection has closed."""
+
     def mark_saved(self, _snapshot: SavedSession) -> None:
         """Do nothing: a client saves a process only to end it."""
 

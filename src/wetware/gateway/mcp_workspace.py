@@ -103,7 +103,9 @@ class AccountWorkspace:
         granted = describe_sandbox(self._spec(for_shell=for_shell))
         return f"Sessions are saved, and end after {SESSION_HOURS} hours without a call.\n\n{granted}"
 
-    async def _session(self, name: str) -> tuple[RelayedSandbox, SandboxInfo, str]:
+    async def _session(
+        self, name: str, *, omit_files: bool = False
+    ) -> tuple[RelayedSandbox, SandboxInfo, str]:
         """Return a session's sandbox, and a notice if it is new: an expired one leaves no trace."""
         check_key("session", name)
         needed, request = SESSION_HOURS * 3600 + self._step_seconds, secrets.token_hex(8)
@@ -113,7 +115,7 @@ class AccountWorkspace:
             metadata={_SESSION_LABEL: name, _CREATOR_LABEL: request},
             timeout=needed + _SPARE_SECONDS,
         )
-        box = RelayedSandbox(self._client.sandboxes[info.id])
+        box = RelayedSandbox(self._client.sandboxes[info.id], omit_files=omit_files)
         if not info.expires or info.expires_within(needed):
             await box.set_timeout(needed + _SPARE_SECONDS)
         return box, info, _NEW_SESSION if info.metadata.get(_CREATOR_LABEL) == request else ""
@@ -139,7 +141,7 @@ class AccountWorkspace:
     async def run_shell(self, session: str, command: str, stdin: str, cwd: str) -> Step:
         """See `Workspace.run_shell`."""
         self._caller.may_have_run = True
-        box, info, notice = await self._session(session)
+        box, info, notice = await self._session(session, omit_files=True)
         installer, refusals = installer_source(self._spec(for_shell=True), command, cwd or "/"), b""
         if installer or info.notice:  # only a snippet gets a notice without failing
             refusals = (await box.run(installer or "None")).stderr_bytes

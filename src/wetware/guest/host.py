@@ -58,6 +58,7 @@ if TYPE_CHECKING:
         def interrupts(self, signal: int) -> None: ...
         def code(self, path: str) -> str: ...
         def files(self) -> int: ...
+        def source_changes(self) -> int: ...
         def put_file(self, path: str, content: str) -> None: ...
         def receive_files(self, count: int, may_refuse: bool) -> str: ...
         def changed_files(self) -> str: ...
@@ -144,6 +145,7 @@ __all__ = [
     "serve",
     "set_interrupt_signal",
     "set_thread_exclusive",
+    "source_changes",
     "spawn_hint",
     "spawn_process",
     "swap_descriptors",
@@ -337,6 +339,11 @@ def file_usage_flags() -> int:
     is open.
     """
     return _host.files()
+
+
+def source_changes() -> int:
+    """Return a number that grows whenever a Python file may have changed, or 0 if the host cannot tell."""
+    return _host.source_changes()
 
 
 def put_file(path: str, content: bytes) -> None:

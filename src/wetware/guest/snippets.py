@@ -161,6 +161,7 @@ class SnippetRunner:
         self._gives_exit_code = "exit_code" in first
         stated = max(first.get("version", 0), snippet_request.VERSION_WITHOUT_UPLOADS)
         self._version = min(stated, snippet_request.VERSION)
+        changed_modules.meet_host(counts_changes=self._version > snippet_request.VERSION_WITHOUT_UPLOADS)
         site_packages.FINDER.prefers_own = "from_template" in first
         hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
         hints.IS_DURABLE[0] = self._keeps_modules or job.is_job()

@@ -87,11 +87,12 @@ class SandboxFacade(Sandbox_Server):
         content: memoryview,
         target: memoryview,
         context: object,
+        max_content: int = CHUNK_BYTES,  # only a direct caller can pass it
     ) -> wire.Sandbox_FileResults_Fields:
         self.check_running()
         if max(len(path), len(target)) > MAX_PATH_BYTES:
             return {"errno": errno.ENAMETOOLONG}
-        is_bounded = len(content) <= CHUNK_BYTES and offset <= _MAX_OFFSET
+        is_bounded = len(content) <= max_content and offset <= _MAX_OFFSET
         if operation not in get_args(FileOperation) or not is_bounded or 0 in bytes(path) + bytes(target):
             return {"errno": errno.EINVAL}
         reply = await self._access.file(

@@ -190,7 +190,7 @@ class KeptSandbox:
         losses: After `run`, the `losses` of its result; usually empty.
     """
 
-    _is_quiet = False
+    _is_quiet = _omits_files = False
 
     def __init__(self, sandboxes: wire.Sandboxes, sandbox: str, call: Wait) -> None:
         self.id, self._sandboxes, self._wait = sandbox, sandboxes, call
@@ -323,6 +323,7 @@ class KeptSandbox:
             timeout=seconds,
             output=sink,
             quiet=self._is_quiet,
+            omit_files=self._omits_files,
             exit_code="exit_code" in getattr(source, "fields", ()),
             **with_env,
         )
@@ -396,13 +397,21 @@ class RelayedSandbox(KeptSandbox):
     """A handle for a server that passes requests on. A loss stays unreported until `confirm`.
 
     Files and commands fail once for a loss, and never for those in `known`. With `quiet`, `run` omits a
-    traceback from stderr if the result has it as its `error`.
+    traceback from stderr if the result has it as its `error`. With `omit_files`, the result has no files.
     """
 
-    def __init__(self, sandbox: KeptSandbox, known: Receipt | None = None, *, quiet: bool = False) -> None:
+    def __init__(
+        self,
+        sandbox: KeptSandbox,
+        known: Receipt | None = None,
+        *,
+        quiet: bool = False,
+        omit_files: bool = False,
+    ) -> None:
         super().__init__(sandbox._sandboxes, sandbox.id, sandbox._wait)  # noqa: SLF001 - of this class
         self._known = known or Receipt()
         self._is_quiet = quiet
+        self._omits_files = omit_files
 
     async def _call(self, call: Awaitable[_T], /) -> _T:
         try:

@@ -87,7 +87,7 @@ def resource_contents(attachment: Attachment) -> ReadResourceContents:
 
 
 def _charged_bytes(attachment: Attachment) -> int:
-    return len(attachment.content) + len(attachment.name) + _RESOURCE_OVERHEAD_BYTES
+    return attachment.size + len(attachment.name) + _RESOURCE_OVERHEAD_BYTES
 
 
 def _text_if_possible(content: bytes) -> str | bytes:
@@ -112,6 +112,9 @@ class _Attached:
         self.left_over: list[Attachment] = []
         binary = []  # text comes first: a model can read it
         for each in attachments:
+            if not each.is_displayed and each.size > _MAX_INLINE_CHARACTERS:  # it stays unread
+                self.left_over.append(each)
+                continue
             content = each.content if each.is_displayed else _text_if_possible(each.content)
             if _is_binary_file(each, content):
                 binary.append((each, content))
@@ -127,7 +130,7 @@ class _Attached:
         return True
 
     def _add_file(self, file: Attachment, content: str | bytes) -> bool:
-        if len(file.content) > self._room:
+        if file.size > self._room:
             return False
         field = self.files
         if isinstance(content, bytes):
@@ -157,10 +160,10 @@ async def _link(
     uris = [RESOURCE_PREFIX + key for key in await resources.add(attachments)] if attachments else []
     stored = list(zip(attachments, uris, strict=True))
     links = [
-        ResourceLink(uri=uri, name=each.name, mime_type=each.media_type, size=len(each.content))
+        ResourceLink(uri=uri, name=each.name, mime_type=each.media_type, size=each.size)
         for each, uri in stored[:_MAX_LINKS]
     ]
-    entries = [(each.name, {"uri": uri, "size": len(each.content)}) for each, uri in stored]
+    entries = [(each.name, {"uri": uri, "size": each.size}) for each, uri in stored]
     fields: dict[str, object] = {"resources": dict(entries[:_MAX_LINKS])}
     if more := dict(entries[_MAX_LINKS:]):
         (key,) = await resources.add(

@@ -13,13 +13,14 @@ from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
 from wetware.sandbox.running import start_task
 from wetware.schema.sandbox_capnp import Sandbox
-from wetware.wasm.sandbox_access import bytes_of
+from wetware.wasm.sandbox_access import LOCAL_WRITE_BYTES, bytes_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from contextlib import AbstractAsyncContextManager
 
     from wetware.capnp.client import Client
+    from wetware.host.sandbox_capability import SandboxFacade
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.step_meter import StepMeter
     from wetware.schema.sandbox_capnp import Sandbox_StartParams_Fields, Sandbox_StartResults
@@ -59,6 +60,7 @@ class Connection:
     """
 
     _node: _RemoteNode | None = None
+    _local: SandboxFacade | None = None
 
     def __init__(self, meter: StepMeter, ended: Callable[[], Awaitable[ExitReason]]) -> None:
         self.meter = meter
@@ -66,11 +68,27 @@ class Connection:
         process = cast("Process | _RemoteProcess", meter.process)
         if isinstance(process, Process):
             import wetware.capnp.rpc.vat  # noqa: F401 - lets a server become a capability
-            from wetware.host.sandbox_capability import SandboxFacade
+            from wetware.host import sandbox_capability
 
-            self.sandbox = Sandbox(hook_of(SandboxFacade(process)))
+            self._local = sandbox_capability.SandboxFacade(process)
+            self.sandbox = Sandbox(hook_of(self._local))
         else:
             self.sandbox, self._node = Sandbox(hook_of(process.sandbox())), process.node
+
+    async def write_locally(self, path: bytes, offset: int, content: memoryview) -> int | None:
+        """Write at most `LOCAL_WRITE_BYTES`, and return an error number or 0; None if the node is remote."""
+        if self._local is None:
+            return None
+        writing = self._local.file(
+            operation="write",
+            path=memoryview(path),
+            offset=offset,
+            content=content,
+            target=memoryview(b""),
+            context=None,
+            max_content=LOCAL_WRITE_BYTES,
+        )
+        return (await self.wait(writing)).get("errno", 0)
 
     async def start(self, request: Sandbox_StartParams_Fields) -> Sandbox_StartResults:
         """Start a command. If this is cancelled, the command does not keep running."""

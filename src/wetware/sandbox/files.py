@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from wetware.errors import LimitError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
-from wetware.wasm.sandbox_access import CHUNK_BYTES, FileInfo, text_of
+from wetware.wasm.sandbox_access import CHUNK_BYTES, LOCAL_WRITE_BYTES, FileInfo, text_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, MutableSequence, Sequence
@@ -65,7 +65,7 @@ class Files:
     async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
         """Create or overwrite a file, and create its directories. After an error, a part of it may remain."""
         chunks = _chunks(content)
-        first = await anext(chunks, b"")
+        first = bytes(await anext(chunks, b""))
         try:
             await self._call("create", path, content=first)
         except FileNotFoundError:
@@ -73,10 +73,19 @@ class Files:
             await self._call("create", path, content=first)
         await self._write_from(path, len(first), chunks)
 
-    async def _write_from(self, path: _Path, offset: int, chunks: AsyncIterator[bytes]) -> None:
+    async def _write_from(self, path: _Path, offset: int, chunks: AsyncIterator[memoryview]) -> None:
         async for chunk in chunks:
-            await self._call("write", path, offset, chunk)
+            await self._write_at(path, offset, chunk)
             offset += len(chunk)
+
+    async def _write_at(self, path: _Path, offset: int, content: memoryview) -> None:
+        async with self._connect() as connection:
+            number = await connection.write_locally(encoded("a path", path), offset, content)
+        if number is None:
+            for start in range(0, len(content), CHUNK_BYTES):
+                await self._call("write", path, offset + start, bytes(content[start : start + CHUNK_BYTES]))
+        elif number:
+            raise os_error(number, os.fspath(path))
 
     async def check_writable(self, path: _Path) -> None:
         """Raise `OSError` unless an existing regular file can be written. It stays unchanged."""
@@ -192,15 +201,18 @@ class Files:
         return reply
 
 
-async def _chunks(content: bytes | str | AsyncIterable[bytes]) -> AsyncIterator[bytes]:
+async def _chunks(content: bytes | str | AsyncIterable[bytes]) -> AsyncIterator[memoryview]:
+    """Yield a chunk that fits into any call, and then larger ones."""
     if isinstance(content, AsyncIterable):
         async for part in content:
             async for chunk in _chunks(part):
                 yield chunk
     else:
-        whole = as_bytes(content, "content")
-        for start in range(0, len(whole), CHUNK_BYTES):
-            yield whole[start : start + CHUNK_BYTES]
+        whole = memoryview(as_bytes(content, "content"))
+        if whole:
+            yield whole[:CHUNK_BYTES]
+        for start in range(CHUNK_BYTES, len(whole), LOCAL_WRITE_BYTES):
+            yield whole[start : start + LOCAL_WRITE_BYTES]
 
 
 def _entries(reply: Sandbox_FileResults) -> list[FileInfo]:

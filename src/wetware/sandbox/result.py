@@ -54,7 +54,8 @@ class Result:
             has ended before it could reply.
         display: The images, tables and charts that the snippet displayed, as in a notebook. Each maps media
             types ("text/html", "image/png") to content: bytes for images, otherwise text.
-        files: The files that the snippet created or changed, by name; empty if it was stopped.
+        files: The files that the snippet created or changed, by name; empty if it was stopped. A local
+            `Sandbox` builds this dictionary when you first read it.
         cpu: The CPU time used, in seconds.
         memory: The memory in bytes, as the node reports it (`ProcessInfo.memory`).
         seconds: The elapsed time from the call to the result.
@@ -114,13 +115,13 @@ class Result:
         return hash(self._as_received())
 
     def __reduce__(self) -> tuple[object, ...]:
-        return _create, (type(self), _unread_fields(self))
+        return _create, (type(self), _unread_fields(self) | {"files": self.files})
 
     def _as_received(self) -> tuple[object, ...]:
         return tuple(packed_field(self, each.name).sealed() for each in fields(self))
 
 
-for _name in ("value", "item"):
+for _name in ("value", "item", "files"):
     setattr(Result, _name, LazyField(vars(Result)[_name]))
 
 

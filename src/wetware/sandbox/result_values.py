@@ -10,19 +10,20 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.plain_values import warn_of_decimal
 from wetware.base.typed_values.envelope import Packed
 from wetware.spawn.received_values import received
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
     from types import MemberDescriptorType
 
     from wetware.base.typed_values.envelope import Typed
 
 __all__ = ["DroppedValue", "LazyField", "TypedValue", "packed_field", "plain_field", "shown_field"]
-__all__ += ["dropped_note", "unread_field"]
+__all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "unread_field", "unread_files"]
 
 _log: Final = logging.getLogger("wetware")
 
@@ -52,8 +53,48 @@ class DroppedValue:
         _log.warning("the value of a result is None, and only `value_repr` describes it: %s", self.problem)
 
 
+class UnreadContent:
+    """A file's content in chunks. As for bytes, `len` and `bytes` work on it."""
+
+    __slots__ = ("_chunks", "_size")
+
+    def __init__(self, chunks: Sequence[bytes], size: int) -> None:
+        self._chunks, self._size = chunks, size
+
+    def __len__(self) -> int:
+        return self._size
+
+    def __bytes__(self) -> bytes:
+        return self.value
+
+    @property
+    def value(self) -> bytes:
+        """The content, which replaces the chunks."""
+        content = b"".join(self._chunks)
+        self._chunks = (content,)  # joining one chunk does not copy it
+        return content
+
+
+@dataclass
+class UnreadFiles:
+    """The files of a result (`result_files.py`)."""
+
+    contents: Mapping[str, bytes | UnreadContent]
+
+    @property
+    def size(self) -> int:
+        """Their total size, in which each name counts."""
+        return sum(map(len, self.contents.values()))
+
+    @cached_property
+    def value(self) -> dict[str, bytes]:
+        """The contents by name."""
+        self.contents = files = {name: bytes(content) for name, content in self.contents.items()}
+        return files
+
+
 class LazyField:
-    """Replaces the slot of a dataclass's field, which may then hold a `TypedValue` or a `DroppedValue`."""
+    """Replaces the slot of a dataclass's field, which may then hold an object of the classes above."""
 
     def __init__(self, slot: MemberDescriptorType) -> None:
         self.slot = slot
@@ -62,7 +103,7 @@ class LazyField:
         if result is None:
             return self
         held = self.slot.__get__(result)
-        if isinstance(held, TypedValue | DroppedValue):
+        if isinstance(held, TypedValue | DroppedValue | UnreadFiles | UnreadContent):
             return held.value
         # Only the `repr` shows this for stored results, and for guests of any version.
         if self.slot.__name__ == "value" and "Decimal('" in getattr(result, "value_repr", ""):
@@ -79,11 +120,19 @@ def unread_field(result: object, name: str = "value") -> object:
     return field.slot.__get__(result) if isinstance(field, LazyField) else getattr(result, name)
 
 
+def unread_files(result: object) -> Mapping[str, bytes | UnreadContent]:
+    """Return a result's files without reading their contents."""
+    held = unread_field(result, "files")
+    return held.contents if isinstance(held, UnreadFiles) else cast("Mapping[str, bytes]", held)
+
+
 def packed_field(result: object, name: str = "value") -> Packed:
     """Return a field as it was received."""
     held = unread_field(result, name)
     if isinstance(held, TypedValue):
         return held.packed
+    if isinstance(held, UnreadFiles):
+        return Packed(held.value)
     return Packed(None if isinstance(held, DroppedValue) else held)
 
 

@@ -40,13 +40,14 @@ class SessionStreams:
 
     Attributes:
         output, errors: What the current snippet has written to stdout and stderr.
+        max_buffered: The maximum size of a snippet's output, reply and files.
         exit: The task that returns the process's exit reason.
         on_wait: Called before each wait for more output of a snippet.
     """
 
     def __init__(self, process: Any, token: str, max_output: int, max_files: int | None = None) -> None:
         self._max_output = max_output
-        self._max_buffered = max_output + MAX_FILE_BYTES + (max_files or MAX_FILE_BYTES)
+        self.max_buffered = max_output + MAX_FILE_BYTES + (max_files or MAX_FILE_BYTES)
         self.output, self.errors = bytearray(), bytearray()
         self.exit = asyncio.create_task(process.monitor())
         self.exit.add_done_callback(self._wake)
@@ -154,7 +155,7 @@ class SessionStreams:
                 await self.read_to_end()
                 return await self.decoded_reply() or self._reply
             size = len(self.output) + len(self.errors)
-            if size > self._max_buffered:
+            if size > self.max_buffered:
                 return None
             is_replying = self._reply is not None or self._token.encode() in self.output
             if checked and size > self._max_output and not is_replying:
@@ -185,7 +186,7 @@ class SessionStreams:
     def _on_output(self) -> None:
         # Between snippets, nothing else stops a remote process from filling this program's memory.
         for _, buffer in self._sources:
-            del buffer[self._max_buffered + 1 :]
+            del buffer[self.max_buffered + 1 :]
         self._wake()
 
     def _read_available(self) -> None:

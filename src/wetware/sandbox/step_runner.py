@@ -16,6 +16,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from wetware.base.steps import in_steps
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import WetwareError
 from wetware.process.reasons import RESTART, Exited, Killed, Limit
@@ -26,6 +27,7 @@ from wetware.sandbox.replies import (
     result_fields,
 )
 from wetware.sandbox.result import Result
+from wetware.sandbox.result_files import finding_files
 from wetware.sandbox.run import (
     apply_output_limit,
 )
@@ -43,6 +45,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.session_streams import Message
     from wetware.sandbox.step_meter import SessionProcess, StepMeter
     from wetware.sandbox.uploads import Upload
+    from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.limits import Limits
 
 __all__ = ["StepRunner"]
@@ -64,6 +67,7 @@ class StepRunner:
         process, streams: The process, and its standard streams.
         cpu_used: Its CPU time after the last snippet; None if that may be outdated.
         before_interrupt: Awaited with the reason before a snippet is interrupted.
+        take_files: See `CurrentFiles.serve_results`.
     """
 
     def __init__(self, meter: StepMeter, token: str, limits: Limits, *, has_step_limits: bool) -> None:
@@ -75,6 +79,7 @@ class StepRunner:
         self.streams.exit.add_done_callback(self.stop_idle_watch)
         self.cpu_used: float | None = None
         self.before_interrupt: Callable[[ExitReason], Awaitable[None]] | None = None
+        self.take_files: Callable[[], Awaitable[SavedFiles]] | None = None
         self._limits = limits
         self._idle_watch: CpuWatch | None = None
         self._kill_reason: ExitReason | None = None
@@ -157,6 +162,8 @@ class StepRunner:
         except asyncio.CancelledError:
             # Without `uninterrupted`, a second cancellation would leave the snippet running.
             await uninterrupted(self._interrupt(Killed()))
+            if self.take_files is not None:  # or the node would keep them
+                await self.take_files()
             raise
         cpu, memory = await self.meter.cpu_and_memory()
         self.cpu_used = cpu
@@ -168,11 +175,17 @@ class StepRunner:
         else:
             apply_output_limit(reason, output, errors, self.meter.max_output)
             errors += await self.meter.timeout_note(reason, used)
+        fields = result_fields(reply)
+        if fields["files"] and self.take_files is not None:
+            steps = finding_files(fields["files"], await self.take_files())
+            files = fields["files"] = await in_steps(steps, len(fields["files"]), None, streams.account)
+            if files.size > streams.max_buffered:  # hard links, each of which its reader may copy
+                fields["files"], reason = {}, Limit("output", files.size, streams.max_buffered)
         return Result(
             stdout_bytes=bytes(output),
             stderr_bytes=bytes(errors),
             reason=reason,
-            **result_fields(reply),
+            **fields,
             cpu=max(0.0, cpu - used),
             memory=memory,
             seconds=time.monotonic() - started,

@@ -51,12 +51,14 @@ interface KeptSandbox extends(Sandbox.Sandbox) {
   fork @6 (key :Text, force :Bool) -> (info :Data);
 
   run @7 (source :Data, stdin :Data, values :Data, files :List(File), timeout :Float64, output :OutputSink,
-          quiet :Bool, env :Data, envSource :Data, exitCode :Bool) -> (outcome :Outcome, usedEnv :Bool);
+          quiet :Bool, env :Data, envSource :Data, exitCode :Bool, omitFiles :Bool)
+    -> (outcome :Outcome, usedEnv :Bool);
   # Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet.
   # With `quiet`, an interpreter that reports an "error" does not also print its traceback.
   # With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
   # variables end with it. An older node runs `source`, and does not set `usedEnv`.
   # With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
+  # With `omitFiles`, the outcome has no files. An older node sends them.
 
   commands @8 () -> (commands :Data);
   # Return the running commands, as a JSON list of `CommandInfo`.

@@ -300,6 +300,7 @@ class KeptSandbox_RunParams(_rt.StructReader, size=(2, 7), id=0xdde606f7a3d303da
     env: _rt.Data = _rt.at(5)
     env_source: _rt.Data = _rt.at(6)
     exit_code: _rt.Bool = _rt.at(65)
+    omit_files: _rt.Bool = _rt.at(66)
     @staticmethod
     def new(**fields: _rt.Unpack[KeptSandbox_RunParams_Fields]) -> KeptSandbox_RunParams_Builder:
         return _rt.new_message(KeptSandbox_RunParams_Builder, fields)
@@ -398,6 +399,7 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
         With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
         variables end with it. An older node runs `source`, and does not set `usedEnv`.
         With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
+        With `omitFiles`, the outcome has no files. An older node sends them.
         """
         ...
     @_rt.method(8)
@@ -438,7 +440,7 @@ class KeptSandbox_Server(sandbox_capnp.Sandbox_Server, client=KeptSandbox):
     async def run(
         self, *, source: memoryview, stdin: memoryview, values: memoryview, files: _rt.ListReader[File],
         timeout: float, output: OutputSink, quiet: bool, env: memoryview, env_source: memoryview,
-        exit_code: bool, context: _rt.CallContext,
+        exit_code: bool, omit_files: bool, context: _rt.CallContext,
     ) -> _rt.Returns[KeptSandbox_RunResults, KeptSandbox_RunResults_Fields]: ...
     @_rt.abstractmethod
     async def commands(
@@ -682,7 +684,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "source": "_rt.Bytes | None", "stdin": "_rt.Bytes | None", "values": "_rt.Bytes | None",
         "files": "_rt.Iterable[File | File_Fields] | None", "timeout": "float",
         "output": "OutputSink | OutputSink_Server | None", "quiet": "bool", "env": "_rt.Bytes | None",
-        "env_source": "_rt.Bytes | None", "exit_code": "bool",
+        "env_source": "_rt.Bytes | None", "exit_code": "bool", "omit_files": "bool",
     }, total=False)
     KeptSandbox_RunResults_Fields = _rt.TypedDict("KeptSandbox_RunResults_Fields", {
         "outcome": "Outcome | Outcome_Fields", "used_env": "bool",

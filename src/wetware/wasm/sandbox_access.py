@@ -16,6 +16,7 @@ __all__ = [
     "END_OF_FILE_KEY",
     "INTERRUPT_KEY",
     "INTERRUPT_KEY_SIGNAL",
+    "LOCAL_WRITE_BYTES",
     "MAX_REPLACEMENT_BYTES",
     "PAGE_ENTRIES",
     "PORT_HEADROOM_BYTES",
@@ -34,6 +35,8 @@ __all__ = [
 
 CHUNK_BYTES: Final = 256 << 10
 """The maximum content of one message."""
+LOCAL_WRITE_BYTES: Final = 2 << 20
+"""The maximum instead for a write of the program that owns the node. Each call has a high fixed cost."""
 MAX_REPLACEMENT_BYTES: Final = 1 << 30
 """The maximum that "replace" copies. Nothing can interrupt it, and a sparse file costs its owner nothing."""
 PAGE_ENTRIES: Final = 500

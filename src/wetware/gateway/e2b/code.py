@@ -75,7 +75,7 @@ async def _execute(request: Request) -> Response:
         keeping = asyncio.create_task(keep_alive())
         try:
             with addressed(request) as sandbox, caller_of(request).running():
-                relayed = RelayedSandbox(sandbox, quiet=True)
+                relayed = RelayedSandbox(sandbox, quiet=True, omit_files=True)
                 await _run_with_variables(relayed, stream, source, given.env_vars or {})
         except WetwareError as error:
             # If the sandbox is gone, the response breaks off as on E2B, and so its clients raise.

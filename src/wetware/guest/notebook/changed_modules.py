@@ -5,6 +5,7 @@ Invariants:
 1. Only source files that were found through `sys.path` are watched, and no installed packages.
 2. A module is reloaded in place, so variables and `importlib.reload` still refer to it.
 3. The modules that import a changed one are reloaded after it, because they may have copied its names.
+4. The files are not examined while the host knows that none has changed.
 """
 
 from __future__ import annotations
@@ -18,10 +19,12 @@ from importlib.machinery import FileFinder, ModuleSpec, SourceFileLoader
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.guest import host
+
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["WATCHED", "reload_changed", "watch"]
+__all__ = ["WATCHED", "meet_host", "reload_changed", "watch"]
 
 _IMPORT_PATTERN: Final = r"(?m)^[ \t]*(?:from|import)[ \t][^(\n#]*(?:\([^)]*)?"
 
@@ -38,6 +41,13 @@ class _Source(NamedTuple):
 WATCHED: Final[dict[str, _Source]] = {}
 """The file of each module as it was imported, by module name."""
 _find_spec: Final = FileFinder.find_spec
+_seen_changes: int | None = None  # the host's count at the last check; None if it has none
+
+
+def meet_host(*, counts_changes: bool) -> None:
+    """Note whether a new process has `host.source_changes`, whose count then starts again."""
+    global _seen_changes  # noqa: PLW0603 - it is state of the process
+    _seen_changes = 0 if counts_changes else None
 
 
 def watch() -> None:
@@ -57,7 +67,7 @@ def _find_and_record(
 
 
 def _stamp(path: str) -> tuple[int, int]:
-    state = os.stat(path)  # noqa: PTH116 - it runs for each module before each snippet
+    state = os.stat(path)  # noqa: PTH116 - it can run for each module before each snippet
     return state.st_mtime_ns, state.st_size
 
 
@@ -68,6 +78,10 @@ def _read(path: str) -> _Source:
 
 
 def _take_changed() -> list[str]:
+    global _seen_changes  # noqa: PLW0603 - as above
+    count = None if _seen_changes is None else host.source_changes()
+    if count and count == _seen_changes:
+        return []
     changed = []
     for name, old in list(WATCHED.items()):
         if name not in sys.modules:
@@ -77,6 +91,7 @@ def _take_changed() -> list[str]:
             if _stamp(old.path) != old.stamp:
                 WATCHED[name] = new = _read(old.path)
                 changed += [name] if new.digest != old.digest else []
+    _seen_changes = count
     return changed
 
 

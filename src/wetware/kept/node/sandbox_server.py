@@ -35,7 +35,8 @@ from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError,
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet
-from wetware.sandbox.result_values import dropped_note, plain_field
+from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import dropped_note, plain_field, unread_files
 from wetware.sandbox.running import end_of_output
 from wetware.sandbox.session.place import Then
 from wetware.schema import kept_capnp as wire
@@ -212,6 +213,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         env: memoryview = _NOTHING,
         env_source: memoryview = _NOTHING,
         exit_code: bool = False,
+        omit_files: bool = False,
         context: object,
     ) -> wire.KeptSandbox_RunResults_Fields:
         code, variables, environment, env_code = _bounded(
@@ -240,6 +242,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         env=environment,
                         env_source=env_code,
                         exit_code=exit_code,
+                        omit_files=omit_files,
                     )
                     async with self._in_order():
                         await build_for(context, params, {"files": listed}, len(listed))
@@ -268,6 +271,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         result = await box.owner.run(request, box.terms.steps.allowed_seconds(seconds))
                     losses = await box.record_warnings()
             await relay.finish()
+        if omit_files:
+            result = replaced(result, files={})
         fields = await _outcome_fields(result, losses, self._access.account)
         await self._sending(losses.old_report)
         return {"outcome": fields, "used_env": bool(environment)}
@@ -509,13 +514,14 @@ async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.
         shown["dropped"] = problem
     files: list[wire.File_Fields] = []
     left = _MAX_RESULT_FILE_BYTES
-    for name, content in result.files.items():
+    changed = unread_files(result)
+    for name, content in changed.items():
         encoded = name.encode(errors="surrogatepass")
         if (size := len(encoded) + len(content) + _ITEM_OVERHEAD_BYTES) <= left:
-            files.append({"name": encoded, "content": content})
+            files.append({"name": encoded, "content": bytes(content)})
             left -= size
     stderr = result.stderr_bytes
-    if omitted := len(result.files) - len(files):
+    if omitted := len(changed) - len(files):
         stderr += (
             f"wetware: the result omits {omitted} of the changed files, because it has room for "
             f"{_MAX_RESULT_FILE_BYTES >> 20} MiB: read them from the sandbox\n"

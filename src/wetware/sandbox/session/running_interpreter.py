@@ -150,7 +150,9 @@ class RunningInterpreter:
 
     async def keep_files(self, start: SavedSession | None) -> CurrentFiles:
         """Make the files outlive the process. See `Sessions.keep_files`."""
-        return await self.node.sessions.keep_files(self.steps.process, start, self.limits)
+        files = await self.node.sessions.keep_files(self.steps.process, start, self.limits)
+        self.steps.take_files = files.serve_results()
+        return files
 
     async def wait_for_files(self) -> None:
         """Wait until replaced files are in place. Only `Listener.on_started` may call this."""

@@ -24,17 +24,19 @@ if TYPE_CHECKING:
     from wetware.wasm.component.handles import Handles
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.files.saved_files import SavedFiles
+    from wetware.wasm.isolation.file_mirror import FileMirror
 
 __all__ = ["LocalFiles", "reader_of_files"]
 
 
 class _SharedFiles:
-    """Holds the tree of a guest that runs in the node's process. Nothing is copied until it is read."""
+    """Holds the tree of a guest that runs in the node's process. Its methods are those of `FileMirror`."""
 
     def __init__(self, fiber: Fiber, replacement: SavedFiles | None) -> None:
         self._handles: Handles = fiber.handles
         self._initial = initial_files(fiber.program)
         self._tree: FileTree | None = None
+        self._result = NO_FILES
         with self._handles.lock:
             if self._handles.memory.is_closed:  # its tree is gone, which must not look like an empty one
                 raise LocalError("cannot keep the session's files: its interpreter has ended")
@@ -52,15 +54,29 @@ class _SharedFiles:
             weakref.finalize(self, tree.free_files).atexit = False
         self._tree = tree
 
-    def read(self) -> SavedFiles:
+    def serve_results(self) -> None:
+        if not self._handles.memory.is_closed:
+            self._handles.on_result = self._mark_result
+
+    def _mark_result(self, tree: FileTree, has_files: bool) -> None:
+        files = tree.saved_files()  # after each step, or the last value would keep removed files in memory
+        if has_files:
+            self._result = files
+
+    async def take_result(self) -> SavedFiles:
+        files, self._result = self._result, NO_FILES
+        return files
+
+    async def read(self) -> SavedFiles:
+        return await asyncio.to_thread(self._read)
+
+    def _read(self) -> SavedFiles:
         with self._handles.lock:
             self._handles.report_files()
             return self._initial if self._tree is None else self._tree.saved_files()
 
 
-async def reader_of_files(
-    process: Process, replacement: SavedFiles | None
-) -> Callable[[], Awaitable[SavedFiles]]:
+async def reader_of_files(process: Process, replacement: SavedFiles | None) -> FileMirror | _SharedFiles:
     """Make a started interpreter's files outlive it, after replacing them. Raises `LocalError`."""
     guest = process.fiber
     if not isinstance(guest.program, PythonProgram) or (isinstance(guest, Fiber) and guest.handles is None):
@@ -68,9 +84,8 @@ async def reader_of_files(
     if replacement is not None and isinstance(guest.program, ResumedProgram):
         raise LocalError("cannot replace the files of a resumed session: start a new interpreter")
     if not isinstance(guest, Fiber):
-        return guest.keep_files(replacement).read
-    shared = await asyncio.to_thread(_SharedFiles, guest, replacement)
-    return lambda: asyncio.to_thread(shared.read)
+        return guest.keep_files(replacement)
+    return await asyncio.to_thread(_SharedFiles, guest, replacement)
 
 
 class LocalFiles:
@@ -83,17 +98,17 @@ class LocalFiles:
     def __init__(
         self,
         store: SessionStore,
-        read: Callable[[], Awaitable[SavedFiles]],
+        reader: FileMirror | _SharedFiles,
         saved: LoadedSession | None,
         limits: SessionLimits,
         process: Entry,
     ) -> None:
         self._process = process
-        self._store, self._read, self.saved, self._limits = store, read, saved, limits
+        self._store, self._reader, self.saved, self._limits = store, reader, saved, limits
 
     async def snapshot(self) -> LoadedSession:
         """See `CurrentFiles`. This also works while the process runs."""
-        saved, files = self.saved, await self._read()
+        saved, files = self.saved, await self._reader.read()
         if self._process.reason == RESTART:  # the saved interpreter lacks the new modules
             saved = None
         if saved is not None and saved.files.names_in(UNLINKED):
@@ -104,6 +119,11 @@ class LocalFiles:
         snapshot = self._store.with_files(saved, files, self._limits.whole)
         snapshot.step_limits = self._limits.step
         return snapshot
+
+    def serve_results(self) -> Callable[[], Awaitable[SavedFiles]]:
+        """See `CurrentFiles`."""
+        self._reader.serve_results()
+        return self._reader.take_result
 
     def mark_saved(self, snapshot: SavedSession) -> None:
         """See `CurrentFiles`."""

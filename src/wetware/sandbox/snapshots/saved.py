@@ -15,11 +15,12 @@ from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec, Values
     from wetware.process.handle import ProcessHandle
+    from wetware.wasm.files.saved_files import SavedFiles
 
 __all__ = ["CurrentFiles", "NameInUseError", "SavedSession", "SessionLimits", "Sessions", "Start", "kept_in"]
 
@@ -97,6 +98,9 @@ class CurrentFiles(Protocol):
 
     def is_saved(self, snapshot: SavedSession, /) -> bool:
         """Return whether a snapshot is known to have the files of the last save."""
+
+    def serve_results(self) -> Callable[[], Awaitable[SavedFiles]] | None:
+        """Make replies only name their files, and return the function that takes those; None if remote."""
 
     def mark_saved(self, snapshot: SavedSession, /) -> None:
         """Record that a snapshot is now the last save."""

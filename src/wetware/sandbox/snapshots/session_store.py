@@ -232,8 +232,8 @@ class SessionStore:
         if start is not None and not isinstance(start, LoadedSession):
             start = await self.open(start.cid)
         replacement = None if start is None or start.has_memory else start.files
-        read = await reader_of_files(cast("Process", process), replacement)
-        return LocalFiles(self, read, start, limits, cast("Process", process).entry)
+        reader = await reader_of_files(cast("Process", process), replacement)
+        return LocalFiles(self, reader, start, limits, cast("Process", process).entry)
 
     def with_files(self, saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
         """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""

@@ -70,6 +70,8 @@ class Handles:
         socket_events: The changes to its sockets on the loopback; None until it has one.
         memory: The charges for the resources and their buffers.
         on_files: If the files outlive the process, this gets the tree before each reply, and at the end.
+        on_result: If the node takes a result's files from those, this gets the tree once a reply has
+            listed them, and whether there are any.
         upload: The unfinished call of `wasi2/input_files.py`, if any.
     """
 
@@ -84,6 +86,7 @@ class Handles:
         "loopback",
         "memory",
         "on_files",
+        "on_result",
         "shared",
         "snippet_input",
         "socket_events",
@@ -100,6 +103,7 @@ class Handles:
         self.shared: SharedFiles | None = None
         self.tree: FileTree | None = None
         self.on_files: Callable[[FileTree], object] | None = None
+        self.on_result: Callable[[FileTree, bool], object] | None = None
         self.snippet_input: BytesInput | None = None
         self.upload: Generator[None, None, str] | None = None
         self.loopback: Loopback | None = None
@@ -197,7 +201,7 @@ class Handles:
         with self.lock:
             if keep := self.on_files is not None:
                 self.report_files()
-                self.on_files = None
+                self.on_files = self.on_result = None
             # This object may outlive the run, and must not keep the files alive.
             shared, tree, self.shared, self.tree = self.shared, self.tree, None, None
             if shared is not None and not shared.is_root and tree is not None:

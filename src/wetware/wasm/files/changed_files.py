@@ -1,5 +1,7 @@
 """Finds the in-memory files that a snippet has written, and serves their content for its result.
 
+The tree reports each change, so finding them takes time only for the changed files and their folders.
+
 The content is read from the files themselves. A file is copied only if it changes before it has been sent:
 once for all of its names, and at the process's expense.
 """
@@ -7,10 +9,10 @@ once for all of its names, and at the process's expense.
 from __future__ import annotations
 
 from bisect import bisect_right
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from wetware.wasm.buffers import copy_range
-from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
+from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.wasi import abi
 
@@ -21,11 +23,8 @@ if TYPE_CHECKING:
 
 __all__ = ["ChangedFiles"]
 
-_MIN_PRUNED_STATES: Final = 1024
-
-
-def _state(path: str, node: Node) -> int:
-    return hash((path, node.inode, node.version))  # the path itself can take many times an entry's charge
+_Place = tuple[int, str]
+"""A folder's inode number, and a name in it. A reference to the folder would form a cycle."""
 
 
 class ChangedFiles:
@@ -34,60 +33,129 @@ class ChangedFiles:
     Attributes:
         possible: Whether the tree has been modified since the last `take`.
         unsent: The files for which `preserve` must be called before their content changes.
+        is_by_host: Whether the host is making the current changes, which are not returned to it.
+        source_changes: Grows whenever a path that ends in ".py" may get other content, in any mount.
+        has_linked_source: Whether a symbolic link has had such a name, which that count cannot follow.
     """
 
     __slots__ = (
-        "_copies",
-        "_files",
-        "_known",
-        "_prune_at",
-        "_reserve",
-        "_starts",
-        "_top",
-        "possible",
-        "unsent",
+        *("_copies", "_files", "_folders", "_further", "_named", "_reserve", "_starts", "_top", "_written"),
+        *("has_linked_source", "is_by_host", "possible", "source_changes", "unsent"),
     )
 
     def __init__(self, top: Node, reserve: Callable[[int], bool]) -> None:
         self._top, self._reserve = top, reserve
-        self.possible = False
+        self.possible = self.is_by_host = self.has_linked_source = False
+        self.source_changes = 1
         self.unsent: set[Node] = set()
-        self._known: set[int] = set()
-        self._prune_at = _MIN_PRUNED_STATES
+        self._folders = {top.inode: top}  # of its mount
+        self._further: dict[Node, set[_Place]] = {}  # the hard links besides `Node.name`
+        self._written: dict[Node, None] = {}  # and the new ones, in order
+        self._named: dict[_Place, None] = {}  # the names that existing nodes have got
         self._files: list[Node] = []
         self._starts = [0]  # of each file in the concatenated content, and then its end
         self._copies: dict[Node, bytes] = {}
 
-    def mark_unchanged(self, path: str, node: Node) -> None:
+    def note_name(self, folder: Node, name: str, node: Node, *, is_new: bool) -> None:
+        """Record that a node has got a name."""
+        if node.name:
+            self._further.setdefault(node, set()).add((folder.inode, name))
+        else:
+            node.folder_inode, node.name = folder.inode, name
+        is_link = node.kind == abi.FILETYPE_SYMBOLIC_LINK
+        if name.endswith(".py") or is_link or (node.is_folder and not is_new):
+            self.source_changes += 1
+            self.has_linked_source |= is_link and name.endswith(".py")
+        if node.space is self._top.space:
+            if node.is_folder:
+                self._folders[node.inode] = node
+            if self.is_by_host:
+                return
+            if is_new:
+                self._written[node] = None
+            else:
+                self._named[folder.inode, name] = None
+
+    def note_lost_name(self, folder: Node, name: str, node: Node, *, is_moved: bool) -> None:
+        """Record that a node has lost a name."""
+        self._named.pop(place := (folder.inode, name), None)
+        if further := self._further.get(node):
+            if place in further:
+                further.remove(place)
+            else:
+                node.folder_inode, node.name = further.pop()
+            if not further:
+                del self._further[node]
+        else:
+            node.name = ""
+            if not is_moved:
+                self._written.pop(node, None)
+                if self._folders.get(node.inode) is node:
+                    del self._folders[node.inode]
+
+    def note_write(self, node: Node) -> None:
+        """Record a change of a file's content."""
+        if node.name.endswith(".py") or node.names > 1:
+            self.source_changes += 1
+        if self.is_by_host:
+            self.mark_unchanged(node)
+        elif node.name and node.space is self._top.space:
+            self._written[node] = None
+
+    def mark_unchanged(self, node: Node) -> None:
         """Leave a file out of the next result, unless it changes."""
-        self._known.add(_state(path, node))
-        if len(self._known) > self._prune_at:  # or adding and removing files in a loop would fill the set
-            current = {_state(*each) for each in walk("", self._top, strict=False)}
-            self._known &= current
-            self._prune_at = 2 * len(current) + _MIN_PRUNED_STATES
+        self._written.pop(node, None)
+        self._named.pop((node.folder_inode, node.name), None)
 
     def mark_all_unchanged(self) -> None:
         """Like `mark_unchanged`, for all files."""
-        self._known, self.possible = {_state(*each) for each in walk("", self._top, strict=False)}, False
+        self._written, self._named, self.possible = {}, {}, False
 
-    def take(self) -> Iterator[tuple[str, int]]:
-        """Yield the path and size of each file written since the last call. Raises `FileError`."""
+    def clear(self) -> None:
+        """Drop all references to nodes, because the tree is freed."""
+        self.mark_all_unchanged()
+        self._folders, self._further = {}, {}
+
+    def take(self, *, with_content: bool = True) -> Iterator[tuple[str, int]]:
+        """Yield the path and size of each file written since the last call. Raises `FileError`.
+
+        Without `with_content`, each file counts as empty.
+        """
         self.mark_sent(self.size)
-        if not self.possible:
-            return
-        self.possible = False
-        before, self._known = self._known, set()
-        for path, node in walk("", self._top, strict=False):
-            if node.kind == abi.FILETYPE_REGULAR or len(path) > MAX_PATH_BYTES:
-                self._known.add(state := _state(path, node))
-                if state not in before:
-                    if len(path) > MAX_PATH_BYTES:  # a restored one would end each later interpreter too
-                        raise FileError(abi.ENAMETOOLONG)
-                    if node.content:
-                        self.unsent.add(node)
-                        self._files.append(node)
-                        self._starts.append(self.size + len(node.content))
-                    yield path, len(node.content)
+        entries = self._changed_entries()
+        self.mark_all_unchanged()
+        # A path that is too long raises, because a restored one would end each later interpreter too.
+        for path, node in walk("", self._top, only=entries):
+            if node.kind == abi.FILETYPE_REGULAR:
+                size = len(node.content) if with_content else 0
+                if size:
+                    self.unsent.add(node)
+                    self._files.append(node)
+                    self._starts.append(self.size + size)
+                yield path, size
+
+    def _changed_entries(self) -> dict[Node, dict[str, Node]]:
+        """Return the entries by folder that have changed or moved, and those of the folders above them."""
+        entries: dict[Node, dict[str, Node]] = {}
+        for node in self._written:
+            for place in ((node.folder_inode, node.name), *self._further.get(node, ())):
+                self._add_entry(entries, *place)
+        moved = [self._add_entry(entries, *place) for place in self._named]
+        while moved:
+            if (node := moved.pop()).is_folder and entries.get(node) is not node.content:
+                entries[node] = node.content
+                moved += [each for each in node.content.values() if each.space is node.space]
+        return entries
+
+    def _add_entry(self, entries: dict[Node, dict[str, Node]], folder_inode: int, name: str) -> Node:
+        folder = self._folders[folder_inode]
+        node: Node = folder.content[name]
+        while True:
+            is_reached = folder in entries or folder is self._top
+            entries.setdefault(folder, {})[name] = folder.content[name]
+            if is_reached:
+                return node
+            folder, name = self._folders[folder.folder_inode], folder.name
 
     @property
     def size(self) -> int:

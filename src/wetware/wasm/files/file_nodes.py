@@ -95,13 +95,13 @@ class Node:
             when the file is first accessed.
         names: The number of hard links.
         users: The number of open descriptors.
-        version: The number of modifications.
+        folder_inode, name: One of a writable node's entries, for `ChangedFiles`. No name means none.
         data_only: Whether `InitialFile.is_data` has marked it. Rewriting the content does not change this.
     """
 
     __slots__ = (
         *("accessed", "changed", "content", "inode", "kind", "mode", "modified", "names", "packed", "space"),
-        *("data_only", "users", "version"),
+        *("data_only", "folder_inode", "name", "users"),
     )
 
     def __init__(self, space: StorageSpace, inode: int, kind: int, content: Any, moment: int) -> None:
@@ -113,7 +113,8 @@ class Node:
         self.packed: bytes | None = None
         self.names = 1
         self.users = 0
-        self.version = 0
+        self.folder_inode = 0
+        self.name = ""
         self.data_only = False
         self.accessed = self.modified = self.changed = moment
 
@@ -183,7 +184,6 @@ class Node:
     def touch(self) -> None:
         """Record that the content was modified now."""
         self.modified = self.changed = time.time_ns()
-        self.version += 1
 
 
 class OpenFile:

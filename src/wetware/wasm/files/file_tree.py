@@ -174,20 +174,19 @@ class FileTree(TreeLocks):
 
         If this raises `RefusedFileError`, no file has changed.
         """
-        existing, nodes, path = self._storage.inodes, dict[str, Node](), ""
+        existing, paths = self._storage.inodes, list[str]()
         contents: dict[Node, Chunks | bytearray] = {}
         try:
             for path, content, is_data in files:
-                node = nodes[path] = self._file_to_replace(path, is_data=is_data)
-                contents[node] = content
+                paths.append(path)
+                contents[self._file_to_replace(path, is_data=is_data)] = content
             self._storage.replace_contents(contents)
         except FileError as error:
-            for each in reversed([*nodes, path]):
-                self._remove_new_entries(each, existing)
-            raise RefusedFileError(error.number, path) from None
-        for path, node in nodes.items():
-            if node.space is self._top.space:
-                self.changed.mark_unchanged(posixpath.normpath(path).lstrip("/"), node)
+            for path in reversed(paths):
+                self._remove_new_entries(path, existing)
+            raise RefusedFileError(error.number, paths[-1]) from None
+        for node in contents:
+            self.changed.mark_unchanged(node)
 
     def _file_to_replace(self, path: str, *, is_data: bool) -> Node:
         existing = self._storage.inodes
@@ -613,6 +612,7 @@ class FileTree(TreeLocks):
     def free_files(self) -> None:
         """Free the files of a process that has ended."""
         self._top.content, self._standard, self._saved, self._storage.journal = {}, {}, None, None
+        self.changed.clear()
 
 
 def _ancestor_bytes(opened: OpenFile) -> int:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.files.file_nodes import Node
 
-__all__ = ["KINDS", "MAX_NUMBER", "SNAPSHOT", "Change", "FilesBuilder", "TreeJournal"]
+__all__ = ["KINDS", "MAX_NUMBER", "RESULT", "SNAPSHOT", "Change", "FilesBuilder", "TreeJournal"]
 
 Change = tuple[int, int, bytes]
 """A kind, a number and data."""
@@ -41,6 +41,8 @@ CHUNK, NAME = 4, 5
 """A chunk with its index; a name with its inode, or with 0 if it is removed."""
 COMMIT, SNAPSHOT = 6, 7
 """The end of a set of changes. Those before `SNAPSHOT` apply only to one snapshot of the interpreter."""
+RESULT: Final = 8
+"""Follows a `COMMIT` of the files that a reply lists. Only `FileMirror` handles it."""
 MAX_NUMBER: Final = 1 << 62
 KINDS: Final = {
     stat.S_IFREG: abi.FILETYPE_REGULAR,

@@ -8,7 +8,7 @@ from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from wetware.wasm.files.file_nodes import Node, OpenFile
 
@@ -100,24 +100,30 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
         raise FileError(abi.ENOTEMPTY)
 
 
-def walk(place: str, folder: Node, *, strict: bool = True) -> Iterator[tuple[str, Node]]:
+def walk(
+    place: str, folder: Node, *, only: Mapping[Node, Mapping[str, Node]] | None = None
+) -> Iterator[tuple[str, Node]]:
     """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount).
 
-    Raises `FileError` at a path that is too long, which relative paths and renames can produce. Without
-    `strict`, it yields that path, but nothing below it.
+    Raises `FileError` at a path that is too long, which relative paths and renames can produce.
+    `only` has the entries to visit, by folder.
     """
-    path, pending = place, [(len(place), iter(folder.content.items()))]
+
+    def entries_of(node: Node) -> Iterator[tuple[str, Node]]:
+        return iter((node.content if only is None else only.get(node, {})).items())
+
+    path, pending = place, [(len(place), entries_of(folder))]
     while pending:
         length, entries = pending[-1]
         for name, node in entries:
             if node.space is folder.space:
                 path = path[:length] + name
-                if (is_too_long := len(path) > len(place) + MAX_PATH_BYTES) and strict:
+                if len(path) > len(place) + MAX_PATH_BYTES:
                     raise FileError(abi.ENAMETOOLONG)
                 yield path, node
-                if node.is_folder and not is_too_long:
+                if node.is_folder:
                     path += "/"
-                    pending.append((len(path), iter(node.content.items())))
+                    pending.append((len(path), entries_of(node)))
                     break
         else:
             pending.pop()

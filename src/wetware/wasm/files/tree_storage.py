@@ -144,11 +144,12 @@ class TreeStorage:
         if name in folder.content:
             self.unlink(folder, name)
         if moved:
-            self._pop(*moved)
+            self._pop(*moved, is_moved=True)
         if self.journal is not None:
             self.journal.rename(folder, name, removed=False)
             if not moved and not node.names:
                 self.journal.add(node)
+        self.changed.note_name(folder, name, node, is_new=not moved and not node.names)
         folder.content[name] = node
         node.names += 1
         self._touch(folder)
@@ -161,9 +162,10 @@ class TreeStorage:
         self.charge(-_entry_bytes(name, node))
         self.free_if_unused(node)
 
-    def _pop(self, folder: Node, name: str) -> Node:
+    def _pop(self, folder: Node, name: str, *, is_moved: bool = False) -> Node:
         node: Node = folder.content.pop(name)
         node.names -= 1
+        self.changed.note_lost_name(folder, name, node, is_moved=is_moved)
         if self.journal is not None:
             self.journal.rename(folder, name, removed=True)
         folder.trim()
@@ -213,6 +215,7 @@ class TreeStorage:
         space.used += more
         if self.journal is not None:
             self.journal.edit(node, start, end)
+        self.changed.note_write(node)
         self._touch(node)
 
     def replace_contents(self, contents: Mapping[Node, Chunks | bytearray]) -> None:

@@ -8,6 +8,7 @@ Invariants:
    that it has sent before a reply arrive even if it is killed next.
 2. The guest's memory limit bounds the copy, and twice that limit the changes that are under way.
 3. The node works in short turns, which count as the guest's CPU time. Those after its end are limited.
+4. Besides the copy, it keeps one earlier state of the files, from a reply until `take_result`.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
-from wetware.wasm.files.tree_changes import SNAPSHOT, FilesBuilder
+from wetware.wasm.files.tree_changes import RESULT, SNAPSHOT, FilesBuilder
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
 from wetware.wasm.python.resumed import ResumedProgram, replace_files
 
@@ -78,6 +79,11 @@ class FileSender:
             self._socket.sendall(batch)
         self._due = time.monotonic() + SEND_INTERVAL_SECONDS
 
+    def mark_result(self, _tree: FileTree, has_files: bool) -> None:
+        """See `Handles.on_result`."""
+        if has_files:
+            self._socket.sendall(encode_message(RESULT, U64.pack(0)))
+
     def send_if_due(self, *, last: bool) -> None:
         """Send the changes of code that is still running. See `WatchdogThread.on_tick`."""
         if last or time.monotonic() >= self._due:
@@ -90,6 +96,7 @@ class _Guest(Protocol):
     def charge_cpu(self, nanoseconds: int) -> None: ...
     def charge_files(self, size: int) -> None: ...
     def end(self, reason: ExitReason) -> None: ...
+    def request_result_marks(self) -> None: ...
 
 
 class FileMirror:
@@ -104,6 +111,7 @@ class FileMirror:
         connection.setblocking(False)
         self.is_kept = self.awaits_snapshot = False
         self._guest: _Guest | None = guest
+        self._result: SavedFiles | None = None  # None unless it serves results
         self._socket, self._loop = connection, asyncio.get_running_loop()
         self._builder, self._parser = FilesBuilder(start or NO_FILES), MessageParser()
         self._limit = self._room = guest.limits.memory + _SLACK_BYTES
@@ -179,6 +187,9 @@ class FileMirror:
         builder, before = self._builder, self._builder.files
         if not (self.awaits_snapshot or (self.is_kept and kind != SNAPSHOT)):
             raise MessageError("it sent files that were not requested")
+        if kind == RESULT and self._result is not None:
+            self._result = before
+            return
         self.awaits_snapshot &= kind != SNAPSHOT
         builder.apply(kind, U64.unpack_from(content)[0], content[U64.size :])
         if builder.growth > self._room or builder.pending > 2 * self._limit:
@@ -202,6 +213,18 @@ class FileMirror:
         self._after_sent_changes(is_current.set)
         await is_current.wait()
         return self._builder.files
+
+    def serve_results(self) -> None:
+        """Make the guest's replies only name their files, for `take_result`."""
+        self._result = NO_FILES
+        if self._guest is not None:
+            self._guest.request_result_marks()
+
+    async def take_result(self) -> SavedFiles:
+        """Return the files as they were when the last reply listed them."""
+        await self.read()
+        files, self._result = self._result or NO_FILES, NO_FILES
+        return files
 
     def take_snapshot(self, callback: Callable[[SavedFiles | None], object]) -> None:
         """Pass on the files of the snapshot that the worker has reported, or None if it has sent none."""

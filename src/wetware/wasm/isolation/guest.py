@@ -562,6 +562,11 @@ class IsolatedGuest:
         self._server.request_file_changes()
         return mirror
 
+    def request_result_marks(self) -> None:
+        """See `FileMirror.serve_results`."""
+        if self._server is not None and not self._server.is_closed():
+            self._server.request_file_changes(marks_results=True)
+
     def charge_files(self, size: int) -> None:
         """Charge for the node's copy of the guest's files, and end the guest if that exceeds a limit."""
         self._mirror_bytes = size

@@ -109,7 +109,8 @@ INPUT_ERROR: Final = 25
 FILES_SOCKET: Final = 26
 """The socket for `file_mirror.py` is attached. The payload is not empty if the node sends files on it."""
 KEEP_FILES: Final = 27
-"""A request to send the changes of files before each reply, and periodically."""
+"""A request to send the changes of files before each reply, and periodically. With a payload, replies
+also leave out the contents (`Handles.on_result`)."""
 CALL_REPLY: Final = 28
 """The number (u64) of a direct call, and its reply."""
 CHANNEL_SOCKET: Final = 29

@@ -229,9 +229,9 @@ class StreamServer:
         """Hand the socket for `file_mirror.py` over to the worker."""
         self._send(messages.FILES_SOCKET, bytes(has_files), connection)
 
-    def request_file_changes(self) -> None:
+    def request_file_changes(self, *, marks_results: bool = False) -> None:
         """Send `KEEP_FILES`."""
-        self._send(messages.KEEP_FILES, b"")
+        self._send(messages.KEEP_FILES, b"1" if marks_results else b"")
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
         self._unread_responses += 1

@@ -488,6 +488,7 @@ class _Saving:
             fiber.on_rest = SnapshotWriter(self._link, files.pop(0), self._sender)
         elif self._scheduler.slices is not None:
             fiber.handles.on_files = self._sender.send
+            fiber.handles.on_result = self._sender.mark_result if content else None
             self._scheduler.slices.call_periodically(self._sender.send_if_due)
             fiber.handles.report_files()
 

@@ -42,12 +42,15 @@ _TYPE_BITS: Final = {
 
 
 def perform(sandbox: SandboxFiles, request: FileRequest) -> FileReply:
-    """Perform a request, on any thread. It never waits for a process."""
-    try:
-        with sandbox.lock:
+    """Perform a request, on any thread. It never waits for a process. No result has its changes."""
+    with sandbox.lock:
+        sandbox.tree.changed.is_by_host = True
+        try:
             return _perform(ProcessFiles(sandbox), request)
-    except FileError as error:
-        return FileReply(LINUX_ERRNO.get(error.number, errno.EIO))
+        except FileError as error:
+            return FileReply(LINUX_ERRNO.get(error.number, errno.EIO))
+        finally:
+            sandbox.tree.changed.is_by_host = False
 
 
 def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:

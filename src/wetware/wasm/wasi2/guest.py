@@ -277,16 +277,27 @@ def _encode_file_list(caller: Caller, rows: Iterable[Sequence[object]]) -> str:
 
 def _changed_files(caller: Caller) -> str:
     print_warnings(caller)  # a snippet has ended
-    if caller.handles.on_files is not None:
-        caller.handles.report_files()
-    tree = caller.handles.tree
+    caller.handles.report_files()
+    tree, on_result = caller.handles.tree, caller.handles.on_result
+    if tree is None:
+        return "[]"
     try:
-        return _encode_file_list(caller, () if tree is None else tree.changed.take())
+        listed = _encode_file_list(caller, tree.changed.take(with_content=on_result is None))
     except FileError:
         raise trap(
             f"the files cannot be returned, because a path has more than {MAX_PATH_BYTES} characters; "
             "keep deeply nested files in /tmp"
         ) from None
+    if on_result is not None:
+        on_result(tree, listed != "[]")
+    return listed
+
+
+def _source_changes(caller: Caller) -> int:
+    tree: FileTree | None = caller.handles.tree
+    if tree is None or tree.changed.has_linked_source or granted_directories(caller):
+        return 0
+    return tree.changed.source_changes
 
 
 def _print_changed_files(caller: Caller, start: int) -> int | Blocked:
@@ -400,6 +411,7 @@ HOST_FUNCTIONS: Final[dict[str, ComponentFunction | NoArgumentFunction]] = {
     "interrupts": ComponentFunction(_enable_interrupts),
     "code": ComponentFunction(_module_bytecode, impersonal=True),
     "files": NoArgumentFunction(_file_usage_flags),
+    "source-changes": NoArgumentFunction(_source_changes),
     "put-file": _file_function(_put_file),
     "receive-files": _file_function(receive_files),
     "changed-files": _file_function(_changed_files),

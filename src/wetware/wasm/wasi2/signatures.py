@@ -322,7 +322,7 @@ _HOST: Final = {
     "disk-space": _function(_PATH, returns=_TEXT, if_too_long="null"),
     **dict.fromkeys(("next-reply", "request", "changed-files", "prepare-rest"), _function(returns=_TEXT)),
     **dict.fromkeys(("ends", "forget-directories", "disown"), _function()),
-    **dict.fromkeys(("process-cpu", "thread-cpu"), _function(returns=U64)),
+    **dict.fromkeys(("process-cpu", "thread-cpu", "source-changes"), _function(returns=U64)),
 }
 _THREADS: Final = {
     "spawn": _function(*[U32] * 5, returns=BOOL),
