@@ -9,6 +9,7 @@ import struct
 from types import SimpleNamespace
 
 import pytest
+from initial_files import add_initial_file
 
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
 from wetware.wasm.files.file_tree import FileTree
@@ -19,6 +20,7 @@ from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation.file_mirror import FileMirror
 from wetware.wasm.isolation.messages import U64, encode_message
 from wetware.wasm.limits import Limits
+from wetware.wasm.wasi import abi
 
 PATHS = ["a", "b", "a/a", "a/b", "b/a", "tmp/a", "tmp/b", "tmp/a/a", "mnt", "mnt/data", "mnt/data/a"]
 PATHS += ["tmp/.local", "tmp/.local/bin", "tmp/.local/bin/a", "usr/cache/a"]
@@ -37,9 +39,20 @@ def new_tree(files=None):
     return tree
 
 
+def content_of(node):
+    return node.content if isinstance(node.content, str) else bytes(node.content)
+
+
 def contents(tree):
     return {
-        path: (node.inode, node.kind, node.mode, node.modified, node.names, node.is_folder or node.content)
+        path: (
+            node.inode,
+            node.kind,
+            node.mode,
+            node.modified,
+            node.names,
+            node.is_folder or content_of(node),
+        )
         for top, place in zip(tree.roots, ("", "tmp/"), strict=True)
         for path, node in walk(place, tree.get_open_file(top).node)
         if not (node.is_folder and path in ("mnt", "mnt/data", "tmp/.local", "tmp/.local/bin"))
@@ -60,7 +73,7 @@ def change_randomly(tree, rng, opened):
         lambda: rng.random() < 0.2 and tree.symlink(other, 3, path),
         lambda: tree.set_mode(3, rng.randrange(0o777), path),
         lambda: tree.set_times_at(3, 0, path, 0, rng.randrange(99), 4),
-        lambda: tree.add_initial_file(path, b"x" * rng.choice(SIZES)),
+        lambda: add_initial_file(tree, path, b"x" * rng.choice(SIZES)),
     ]
     with contextlib.suppress(FileError):
         rng.choice(calls)()
@@ -85,11 +98,11 @@ def test_saved_files_equal_the_tree_after_random_changes_and_restarts(seed):
 
 def test_only_the_written_chunk_is_sent_and_temporary_files_leave_no_trace():
     tree = new_tree()
-    tree.add_initial_file("large", bytes(10 * CHUNK_BYTES))
+    add_initial_file(tree, "large", bytes(10 * CHUNK_BYTES))
     tree = new_tree(tree.saved_files())
     tree.write(tree.open(3, 0, "large", 0, read=True, write=True), b"x", 5 * CHUNK_BYTES)
     for number in range(100):
-        tree.add_initial_file(f"tmp/{number}", b"x")
+        add_initial_file(tree, f"tmp/{number}", b"x")
         tree.create_or_remove("path_unlink_file", 3, f"tmp/{number}")
     changes = list(tree.take_changes())
     assert [number for kind, number, _ in changes if kind == CHUNK] == [5]
@@ -175,3 +188,30 @@ async def test_changes_left_by_an_ended_worker_get_bounded_time(monkeypatch):
     assert await files_after_end() == 10
     monkeypatch.setattr("wetware.wasm.isolation.file_mirror._MAX_UNCHARGED_NS", -1)
     assert await files_after_end() == 0
+
+
+@pytest.mark.seeds(range(300), quick=10)
+def test_reported_files_include_every_difference_and_nothing_that_is_gone(seed):
+    rng, tree, opened, before = random.Random(seed), new_tree(), [3], {}
+    for _ in range(30):
+        for _ in range(rng.randrange(12)):
+            change_randomly(tree, rng, opened)
+        files = {path: each for path, each in contents(tree).items() if not path.startswith("tmp/")}
+        now = {path: (each[0], each[-1]) for path, each in files.items() if each[1] == abi.FILETYPE_REGULAR}
+        reported = dict(tree.changed.take())
+        assert reported == {path: len(now[path][1]) for path in reported}
+        uploads = {path for path in now if set(now[path][1]) <= set(b"x")}
+        assert {path for path in now if now[path] != before.get(path)} - uploads <= reported.keys()
+        assert not list(tree.changed.take())
+        before = now
+
+
+def test_finding_one_change_visits_only_its_folders():
+    tree = new_tree()
+    for path in "a/b/file", "a/other/file", "other/file":
+        add_initial_file(tree, path, b"")
+    assert not list(tree.changed.take())
+    top = tree.get_open_file(3).node
+    top.content["other"].content = top.content["a"].content["other"].content = None  # a visit would fail
+    tree.write(tree.open(3, 0, "a/b/file", 0, read=False, write=True), b"x", 0)
+    assert list(tree.changed.take()) == [("a/b/file", 1)]

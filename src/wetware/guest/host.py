@@ -12,7 +12,6 @@ import os
 import sys
 from typing import TYPE_CHECKING, Final, TypedDict
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.errors import LocalError
 
 _IN_SANDBOX: Final = sys.platform == "wasi"
@@ -59,7 +58,9 @@ if TYPE_CHECKING:
         def interrupts(self, signal: int) -> None: ...
         def code(self, path: str) -> str: ...
         def files(self) -> int: ...
+        def source_changes(self) -> int: ...
         def put_file(self, path: str, content: str) -> None: ...
+        def receive_files(self, count: int, may_refuse: bool) -> str: ...
         def changed_files(self) -> str: ...
         def print_files(self, start: int) -> int: ...
         def forget_directories(self) -> None: ...
@@ -137,12 +138,14 @@ __all__ = [
     "read",
     "read_input",
     "read_request",
+    "receive_files",
     "release_context",
     "require_sandbox",
     "reset_preopened_directories",
     "serve",
     "set_interrupt_signal",
     "set_thread_exclusive",
+    "source_changes",
     "spawn_hint",
     "spawn_process",
     "swap_descriptors",
@@ -338,16 +341,22 @@ def file_usage_flags() -> int:
     return _host.files()
 
 
+def source_changes() -> int:
+    """Return a number that grows whenever a Python file may have changed, or 0 if the host cannot tell."""
+    return _host.source_changes()
+
+
 def put_file(path: str, content: bytes) -> None:
     """Create a file and its parent folders in the in-memory file tree.
 
     `changed_files` does not report the new file.
     """
-    if path.startswith(DATA_FILE_PREFIX):
-        from wetware.guest.runner.data_files import hide_from_imports
-
-        hide_from_imports()
     _host.put_file(path, str(content, "latin-1"))
+
+
+def receive_files(count: int, *, may_refuse: bool) -> str:
+    """Let the host read an upload's files from standard input. Return why it has refused them, if so."""
+    return _host.receive_files(count, may_refuse)
 
 
 def changed_files() -> list[tuple[str, int]]:

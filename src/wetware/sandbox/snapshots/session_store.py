@@ -204,8 +204,8 @@ class SessionStore:
         if start is not None and not isinstance(start, LoadedSession):
             start = await self.open(start.cid)
         replacement = None if start is None or start.has_memory else start.files
-        read = await reader_of_files(cast("Process", process), replacement)
-        return LocalFiles(read, start, limits, cast("Process", process).entry)
+        reader = await reader_of_files(cast("Process", process), replacement)
+        return LocalFiles(reader, start, limits, cast("Process", process).entry)
 
     with_files = staticmethod(with_files)
 

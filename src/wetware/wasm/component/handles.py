@@ -21,7 +21,7 @@ from wetware.wasm.files.file_types import FileUser
 from wetware.wasm.traps import EndOfProcess, trap
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
@@ -70,6 +70,9 @@ class Handles:
         socket_events: The changes to its sockets on the loopback; None until it has one.
         memory: The charges for the resources and their buffers.
         on_files: If the files outlive the process, this gets the tree before each reply, and at the end.
+        on_result: If the node takes a result's files from those, this gets the tree once a reply has
+            listed them, and whether there are any.
+        upload: The unfinished call of `wasi2/input_files.py`, if any.
     """
 
     __slots__ = (
@@ -83,10 +86,12 @@ class Handles:
         "loopback",
         "memory",
         "on_files",
+        "on_result",
         "shared",
         "snippet_input",
         "socket_events",
         "tree",
+        "upload",
         "user",
     )
 
@@ -98,7 +103,9 @@ class Handles:
         self.shared: SharedFiles | None = None
         self.tree: FileTree | None = None
         self.on_files: Callable[[FileTree], object] | None = None
+        self.on_result: Callable[[FileTree, bool], object] | None = None
         self.snippet_input: BytesInput | None = None
+        self.upload: Generator[None, None, str] | None = None
         self.loopback: Loopback | None = None
         self.socket_events: SocketEvents | None = None
         self._capacity = 0
@@ -190,11 +197,11 @@ class Handles:
             _close_resource(resource)
         self._objects.clear()
         self._types.clear()
-        self.snippet_input = None
+        self.snippet_input = self.upload = None
         with self.lock:
             if keep := self.on_files is not None:
                 self.report_files()
-                self.on_files = None
+                self.on_files = self.on_result = None
             # This object may outlive the run, and must not keep the files alive.
             shared, tree, self.shared, self.tree = self.shared, self.tree, None, None
             if shared is not None and not shared.is_root and tree is not None:

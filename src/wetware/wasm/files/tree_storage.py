@@ -11,6 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import time
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.files.changed_files import ChangedFiles
@@ -21,8 +22,9 @@ from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
+    from wetware.wasm.buffers import Chunks
     from wetware.wasm.files.tree_changes import TreeJournal
 
 __all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]
@@ -142,11 +144,12 @@ class TreeStorage:
         if name in folder.content:
             self.unlink(folder, name)
         if moved:
-            self._pop(*moved)
+            self._pop(*moved, is_moved=True)
         if self.journal is not None:
             self.journal.rename(folder, name, removed=False)
             if not moved and not node.names:
                 self.journal.add(node)
+        self.changed.note_name(folder, name, node, is_new=not moved and not node.names)
         folder.content[name] = node
         node.names += 1
         self._touch(folder)
@@ -159,9 +162,10 @@ class TreeStorage:
         self.charge(-_entry_bytes(name, node))
         self.free_if_unused(node)
 
-    def _pop(self, folder: Node, name: str) -> Node:
+    def _pop(self, folder: Node, name: str, *, is_moved: bool = False) -> Node:
         node: Node = folder.content.pop(name)
         node.names -= 1
+        self.changed.note_lost_name(folder, name, node, is_moved=is_moved)
         if self.journal is not None:
             self.journal.rename(folder, name, removed=True)
         folder.trim()
@@ -211,7 +215,24 @@ class TreeStorage:
         space.used += more
         if self.journal is not None:
             self.journal.edit(node, start, end)
+        self.changed.note_write(node)
         self._touch(node)
+
+    def replace_contents(self, contents: Mapping[Node, Chunks | bytearray]) -> None:
+        """Give all files their new content, or raise `FileError`: `EFBIG` if a space is too small."""
+        growth = Counter[StorageSpace]()
+        for node, content in contents.items():
+            growth[node.space] += len(content) - len(node.content)
+            if node in self.changed.unsent:
+                self.changed.preserve(node)
+        for space, more in growth.items():
+            if more > 0 and space.size is not None and space.used + more > space.size:
+                raise FileError(abi.EFBIG)
+        self._grow(growth.total())
+        for node, content in contents.items():
+            node.space.used += len(content) - len(node.content)
+            self.prepare_write(node, 0, 0, len(content))
+            node.content = content
 
     def resize(self, node: Node, size: int) -> None:
         """Truncate a file, or extend it with zeros. Raises `FileError`."""

@@ -314,6 +314,7 @@ _HOST: Final = {
     "code": _function(_PATH, returns=_LATIN_1, if_too_long=""),
     "files": _function(returns=U32),
     "put-file": _function(_PATH, _WHOLE_CONTENT),
+    "receive-files": _function(U32, BOOL, returns=_TEXT),
     "print-files": _function(U32, returns=S32),
     "spawn-process": _function(*[_WORDS] * 4, S32, S32, U64, returns=S32, if_too_long=-_E2BIG),
     "control-process": _function(U32, S64, S64, returns=S64),
@@ -321,7 +322,7 @@ _HOST: Final = {
     "disk-space": _function(_PATH, returns=_TEXT, if_too_long="null"),
     **dict.fromkeys(("next-reply", "request", "changed-files", "prepare-rest"), _function(returns=_TEXT)),
     **dict.fromkeys(("ends", "forget-directories", "disown"), _function()),
-    **dict.fromkeys(("process-cpu", "thread-cpu"), _function(returns=U64)),
+    **dict.fromkeys(("process-cpu", "thread-cpu", "source-changes"), _function(returns=U64)),
 }
 _THREADS: Final = {
     "spawn": _function(*[U32] * 5, returns=BOOL),
