@@ -56,6 +56,11 @@ class ChangedFiles:
         self._starts = [0]  # of each file in the concatenated content, and then its end
         self._copies: dict[Node, bytes] = {}
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether the tree is unmodified, so that `take` is cheap and yields nothing."""
+        return not (self.possible or self._written or self._named)
+
     def note_name(self, folder: Node, name: str, node: Node, *, is_new: bool) -> None:
         """Record that a node has got a name."""
         if node.name:

@@ -24,10 +24,11 @@ import time
 from collections import deque
 from typing import IO, TYPE_CHECKING, Final, Protocol
 
+from wetware.wasm.event_loop import is_running
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
 from wetware.wasm.isolation.network_server import NetworkServer
-from wetware.wasm.streams.inputs import InheritedInput
+from wetware.wasm.streams.inputs import InheritedInput, PipeInput
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,6 +42,8 @@ __all__ = ["StreamServer"]
 
 _RECEIVE_BYTES: Final = 256 * 1024
 _MAX_READ_BYTES: Final = 256 * 1024
+_MAX_EAGER_BYTES: Final = 16 * 1024
+"""This much of a pipe is sent to a guest that only polls, which saves a round trip for each snippet."""
 MAX_MESSAGES_PER_TURN: Final = 512
 """More than the socket holds if each message is sent separately, as an intact worker does."""
 MAX_UNREAD_RESPONSES: Final = 1024
@@ -135,6 +138,7 @@ class StreamServer:
         self._messages_with_files: deque[tuple[bytes, socket.socket | IO[bytes] | None]] = deque()
         self._network = None if network is None else NetworkServer(network, self._send)
         self._reading = False
+        self._awaits_space = False
         self._discarding = False
         self._closed = False
         self._woken = False
@@ -180,6 +184,9 @@ class StreamServer:
         """Retry the blocked messages now that a stream may have data or space. Thread-safe."""
         if not self._woken:
             self._woken = True
+            if is_running(self._loop):  # the other way takes three system calls
+                self._loop.call_soon(self._resume_handling_messages)
+                return
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._resume_handling_messages)
 
@@ -251,7 +258,6 @@ class StreamServer:
             file.close()
 
     def _flush(self) -> None:
-        waiting = bool(self._unsent or self._messages_with_files)
         try:
             while self._unsent or self._messages_with_files:
                 if self._unsent:
@@ -260,11 +266,13 @@ class StreamServer:
                     self._send_with_file()
         except BlockingIOError:
             self._loop.add_writer(self._socket.fileno(), self._on_writable)
+            self._awaits_space = True
             return
         except OSError:
             self._drop_unsent()  # the worker is gone, as `_on_readable` will find, too
         self._unread_responses = 0
-        if waiting:
+        if self._awaits_space:
+            self._awaits_space = False
             self._loop.remove_writer(self._socket.fileno())
 
     def _on_writable(self) -> None:
@@ -411,6 +419,8 @@ class StreamServer:
                 content = b"" if source is None else source.read(self, most)
             else:
                 available = 0 if source is None else source.available(self)
+                if isinstance(source, PipeInput) and available and available <= _MAX_EAGER_BYTES:
+                    kind, content = messages.READ_INPUT, source.read(self, available)
         except OSError as error:
             self._stdin_request = None
             self._send(messages.INPUT_ERROR, U32.pack(error.errno or errno.EIO))

@@ -6,7 +6,7 @@ Invariants:
    place (`worker.py`).
 2. Only the socket's own buffer holds output between guest and node. A guest that writes more waits until the
    node has read some, which it does as the guest's output has space.
-3. stdin is requested only when the guest reads, so that input meant for others is not consumed.
+3. An inherited stdin is requested only when the guest reads, so that input meant for others is not consumed.
 """
 
 from __future__ import annotations
@@ -59,6 +59,8 @@ class Link:
     def __init__(self, connection: socket.socket) -> None:
         fcntl.fcntl(connection, fcntl.F_SETFL, os.O_NONBLOCK)  # `setblocking` needs a forbidden `ioctl`
         self._socket = connection
+        self._poller = select.poll()
+        self._poller.register(connection, select.POLLIN)
         self._unsent = b""
         self._sent = self.events = self._sent_total_memory = 0
         self.total_memory: Callable[[], int] = lambda: 0
@@ -84,18 +86,25 @@ class Link:
         """Whether there are unsent bytes."""
         return bool(self._unsent)
 
+    def is_readable(self) -> bool:
+        """Return whether `receive` has work. Asking is far cheaper than receiving in vain."""
+        return bool(self._poller.poll(0))
+
     def send(self, kind: int, content: bytes = b"", waker: Waker | None = None) -> bool:
         """Send a message, and buffer any part that the socket does not accept.
 
         If an earlier message is still buffered, send nothing, return False, and wake `waker` later.
         """
+        return self.send_encoded(encode_message(kind, content), waker)
+
+    def send_encoded(self, message: bytes, waker: Waker | None = None) -> bool:
+        """Like `send`, for one or more encoded messages."""
         if self.is_corked:
-            self._unsent += encode_message(kind, content)
+            self._unsent += message
             return True
         if self._unsent and not self.flush():
             self.waiting = waker or self.waiting
             return False
-        message = encode_message(kind, content)
         if (total := self.total_memory()) != self._sent_total_memory:
             self._sent_total_memory = total
             message = encode_message(messages.TOTAL_MEMORY, messages.U64.pack(total)) + message
@@ -261,6 +270,22 @@ class RelayedInput:
         self._response = answer[limit:] or None  # the node may have read ahead
         return bytes(answer[:limit])
 
+    def read_framed(self, limit: int) -> bytes:
+        """Like `BytesInput.read_framed`, for the bytes that the node has sent."""
+        answer = self._response
+        if answer is None or (end := 4 + int.from_bytes(answer[:4], "big")) > min(limit, len(answer)):
+            return b""
+        self._available = None
+        self._response = answer[end:] or None
+        return bytes(answer[4:end])
+
+    def take_poll_request(self) -> bytes:
+        """Return the message that `available` would send now, if any. The caller must send it."""
+        if self._requested or self._response is not None or self._available is not None:
+            return b""
+        self._requested = messages.POLL_INPUT
+        return encode_message(messages.POLL_INPUT)
+
     def available(self, waker: Waker) -> int | None:
         if self._response is not None:
             return len(self._response)
@@ -309,6 +334,24 @@ class RelayedOutput:
             while not self._link.send(messages.WRITE_OUTPUT, self._descriptor + piece):
                 self._link.drain()
             self._partial = not piece.endswith(b"\n")
+
+    def write_reply(self, reply: bytes, errors: object, marker: bytes) -> bool:
+        """Write a snippet's reply here and its marker to `errors`, and poll for the next, in one system call.
+
+        Return False if nothing was written, because that would wait or fail.
+        """
+        link = self._link
+        if not isinstance(errors, RelayedOutput) or self.broken or errors.broken or link.congested:
+            return False
+        if len(reply) + len(marker) > messages.MAX_CHUNK_BYTES:
+            return False
+        batch = self._encode_flushed(reply) + errors._encode_flushed(marker)  # noqa: SLF001 - the same class
+        return link.send_encoded(batch + (b"" if link.stdin is None else link.stdin.take_poll_request()))
+
+    def _encode_flushed(self, content: bytes) -> bytes:
+        self._partial = False
+        write = encode_message(messages.WRITE_OUTPUT, self._descriptor + content)
+        return write + encode_message(messages.FLUSH_OUTPUT, self._descriptor)
 
     def writable(self, waker: Waker) -> bool:
         self._raise_if_broken()

@@ -121,7 +121,7 @@ class SingleFiberScheduler:
 
     def run_callbacks(self, fiber: Fiber) -> bool:
         """Handle the messages and bytes that have arrived. Return True if there were any."""
-        came = self._poll_once()
+        came = (bool(self._relays) or self._link.is_readable()) and self._poll_once()
         fiber.woken = fiber.woken or came
         return came
 

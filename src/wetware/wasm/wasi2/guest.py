@@ -19,7 +19,6 @@ from wetware.wasm.deferred_warnings import print_warnings
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
 from wetware.wasm.streams.channel import Writer
-from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.streams.outputs import Capture
 from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
@@ -193,18 +192,30 @@ def _write_output(caller: Caller, descriptor: int, data: bytes) -> int | Blocked
 def _finish_snippet(caller: Caller, reply: bytes, marker: bytes) -> int:
     output, errors, limit = caller.outputs.get(1), caller.outputs.get(2), caller.limits.output
     size = len(reply) + len(marker)
-    if (
-        not (isinstance(output, Capture) and isinstance(errors, Capture))
-        or size > MAX_READ_BYTES
-        or (limit is not None and caller.output_used + size > limit)
-        or _file_usage_flags(caller) & (FILES_ACCESSED_FLAG | FILES_OPEN_FLAG)
-        or not (output.writable(caller) and errors.writable(caller))
-    ):
+    if size > MAX_READ_BYTES or not _end_step_without_files(caller):
         return 0
+    if limit is not None and caller.output_used + size > limit:
+        return 0
+    if isinstance(output, Capture) and isinstance(errors, Capture):
+        if not (output.writable(caller) and errors.writable(caller)):
+            return 0
+        output.write_all(reply)
+        errors.write_all(marker)
+    elif (write := getattr(output, "write_reply", None)) is None or not write(reply, errors, marker):
+        return 0  # only a worker's outputs have that method
     caller.output_used += size
-    output.write_all(reply)
-    errors.write_all(marker)
     return 1
+
+
+def _end_step_without_files(caller: Caller) -> bool:
+    """Do what `changed-files` does, and return True, if the guest has no files to flush or to return."""
+    flags, handles = _file_usage_flags(caller), caller.handles
+    if not flags & (FILES_ACCESSED_FLAG | FILES_OPEN_FLAG):
+        return True
+    if flags & FILES_OPEN_FLAG or caller.posix is not None:  # with subprocesses, the guest has more to do
+        return False
+    with handles.lock:
+        return (handles.tree is None or handles.tree.changed.is_empty) and _changed_files(caller) == "[]"
 
 
 def _read_stdin(caller: Caller, limit: int) -> str | Blocked:
@@ -220,11 +231,8 @@ def _read_framed_request(caller: Caller) -> str | Blocked:
     source = caller.inputs.get(0)
     if source is not None and source.available(caller) is None:
         return BLOCKED
-    return (
-        source.read_framed(MAX_READ_BYTES).decode("latin-1")
-        if isinstance(source, BytesInput | PipeInput)
-        else ""
-    )
+    read = getattr(source, "read_framed", None)  # only inputs with a buffer have it
+    return "" if read is None else str(read(MAX_READ_BYTES), "latin-1")
 
 
 def _exit_process(_caller: Caller, code: int) -> NoReturn:
