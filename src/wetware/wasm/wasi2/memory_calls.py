@@ -76,6 +76,7 @@ _RIGHTS_BY_BITS: Final = tuple(
     for bits in range(1 << len(RIGHTS.names))
 )
 _pack_words: Final = struct.Struct("<III").pack
+_pack_two_words: Final = struct.Struct("<II").pack
 _pack_wide_words: Final = struct.Struct("<QQ").pack
 _pack_description: Final = struct.Struct(f"<{STATUS_WORDS + HASH_WORDS}Q").pack
 _unpack_request: Final = REQUEST.unpack
@@ -130,7 +131,7 @@ def _open(caller: Caller, memory: Region, at: Descriptor, request: Request) -> b
         new = _by_path(filesystem.open_at, caller, at, lookup & 1, path, flags & 15, wanted)
         handle = caller.handles.add(new, "descriptor")  # first, so that it is closed whatever follows
         memory.write(description, _description_if_regular(caller, new))
-    return (handle << 32).to_bytes(8, "little")
+    return _pack_two_words(0, handle)
 
 
 def _description_if_regular(caller: Caller, file: Descriptor) -> bytes:
@@ -239,9 +240,7 @@ def _read_stream(caller: Caller, memory: Region, stream: io.InputStream, request
 
 def _check_write(caller: Caller, _memory: Region, stream: io.OutputStream, _request: Request) -> bytes:
     is_ok, value = io.check_write(caller, stream)
-    return (
-        _pack_wide_words(0, value) if is_ok else _pack_words(1, 0, 0)[:8] + _stream_error(caller, value)[4:]
-    )
+    return _pack_wide_words(0, value) if is_ok else _pack_two_words(1, 0) + _stream_error(caller, value)[4:]
 
 
 def _write_stream(caller: Caller, memory: Region, stream: io.OutputStream, request: Request) -> bytes | None:
