@@ -149,6 +149,7 @@ def probes(bob, ada):
         lambda: run.dial_peer(peer_id=ada.elsewhere).session.exec.find(pid=ada.far),
     )
     add("Executor.introduce", REFUSED, lambda: run.introduce(process=run.find(pid=ada.pid).process))
+    add("Executor.link_modules", REFUSED, lambda: run.link_modules(process=run.find(pid=ada.pid).process))
     add("Executor.rest", REFUSED, lambda: run.rest(process=run.find(pid=ada.pid).process))
     add("Executor.saved", REFUSED, lambda: run.saved(cid=ada.saved))
     add(

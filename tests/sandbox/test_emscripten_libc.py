@@ -3,7 +3,6 @@
 The numbers and layouts in this file are those of Emscripten 5.0.3.
 """
 
-import json
 import re
 import textwrap
 
@@ -17,6 +16,7 @@ from wetware.wasm.component.linkage import ComponentLinkage
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.emscripten import REFUSED, SAME, TRANSLATED, TRANSLATION_PREFIX
+from wetware.wasm.linking.link_record import LinkRecord
 from wetware.wasm.linking.shared_library import FUNCTION, SharedLibrary
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.memory.image_memory import ImageMemories
@@ -43,9 +43,9 @@ async def interpreter_symbols():
     finally:
         await compiler.close()
     module = SharedLibrary.read("main", linked_component.main_module(path.read_bytes())[1], interface=True)
-    symbols = json.loads(path.with_suffix(".symbols").read_bytes())
+    record = LinkRecord.read(path.read_bytes())
     functions = {name for name, (kind, _) in module.exports.items() if kind == FUNCTION}
-    return {*functions, *symbols["addresses"], *symbols["places"]}
+    return {*functions, *record.addresses, *record.places}
 
 
 async def test_each_libc_symbol_of_the_interpreter_is_classified_once():

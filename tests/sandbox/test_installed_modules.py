@@ -66,9 +66,7 @@ async def test_module_works_within_the_command_that_installs_it_and_after_a_rest
     async with node.interpreter(installable=["shapes"], isolation=isolation) as session:
         await session.run("x = 1; open('/kept', 'w').write('text')")
         assert (await python(session, script)).splitlines()[-1] == "42"  # after a warning of pip
-        assert "Run the snippet `%restart`" in (await session.run(USE)).stderr
-        reworded = "try: import shapes._area\nexcept ImportError: raise ImportError('reinstall it')"
-        assert (await session.run(reworded)).stderr.endswith("run the snippet `%restart`\n")
+        assert (await session.run(f"{USE}; x")).value == 1
         assert (await session.run("%restart")).ok
         result = await session.run(f"{USE}\n'x' in globals(), open('/kept').read()", timeout=900)
         assert (result.stdout, result.value) == ("42\n", [False, "text"]), result.stderr
@@ -111,7 +109,7 @@ async def test_files_survive_a_failed_restart_and_a_module_that_ends_every_start
             patch.setattr(node, "spawn_sandbox", AsyncMock(side_effect=LimitError("full", limit="processes")))
             with pytest.raises(LimitError):
                 await session.run("1")
-        assert "Import it in a `python` command" in (await session.run(USE, timeout=900)).stderr
+        assert "ends the interpreter as soon as that starts" in (await session.run(USE, timeout=900)).stderr
 
 
 async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node, module, tmp_path):
@@ -124,10 +122,10 @@ async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node,
         )
         assert await python(session) == "42\n"
         source = "from shapes import _area; [_area.area(6, 7), _area.__file__]"
-        assert "%restart" in (await session.run(source, timeout=900)).stderr
-        await session.run("%restart")
-        installed = await session.run(source, timeout=900)
-        assert installed.value == [42, f"{SITE}/{LIBRARY}"], installed.stderr
+        for _ in range(2):
+            installed = await session.run(source, timeout=900)
+            assert installed.value == [42, f"{SITE}/{LIBRARY}"], installed.stderr
+            await session.run("%restart")
 
 
 async def test_links_are_bounded_in_number_and_charged_to_the_budget(node, module, monkeypatch):
@@ -159,6 +157,41 @@ async def test_module_size_of_zero_forbids_installed_modules(node, module, isola
     ) as session:
         await unpack(session, module)
         assert "the limit `module_size` allows 0" in await python(session)
+
+
+@MODES
+async def test_command_starts_without_modules_whose_static_data_exceeds_the_memory_limit(node, isolation):
+    huge = f"(module (@dylink.0 (mem-info (memory {150 << 20} 2))))"
+    async with node.interpreter(
+        installable=["shapes"], isolation=isolation, limits={"memory": "128MiB"}
+    ) as session:
+        await unpack(session, wat_to_wasm(huge.encode()))
+        said = await python(session, f"print('runs'); {USE}")
+        assert "runs\n" in said
+        assert "of static data, and a memory limit of 128" in said
+
+
+async def test_each_command_pays_for_the_static_data_of_installed_modules(node):
+    count = """
+import subprocess, sys
+children = []
+try:
+    while True:
+        children.append(subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE))
+except OSError:
+    print(len(children))
+"""
+    async with node.interpreter(limits={"memory": "256MiB"}) as session:
+        await unpack(session, wat_to_wasm(f"(module (@dylink.0 (mem-info (memory {60 << 20} 2))))".encode()))
+        assert 0 < int((await python(session, count)).split()[0]) <= 3
+
+
+async def test_worker_without_an_installer_names_what_gives_its_commands_a_module(node, module):
+    async with node.interpreter(isolation="process") as session:
+        await unpack(session, module)
+        assert "any snippet or `%restart` is enough" in await python(session)
+        assert (await session.run("1")).ok
+        assert await python(session) == "42\n"
 
 
 @pytest.mark.parametrize(

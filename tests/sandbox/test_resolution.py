@@ -318,7 +318,7 @@ async def test_pip_installs_each_kind_and_names_the_differences(node, index):
         assert "DO NOT MATCH" in await sh(python, pin("0" * 64), ok=False)
         said = await sh(python, f"{pin(digest)} && pip check && ls /usr/local/lib/*/site-packages")
         assert "fast.cpython-314-wasm32-wasi.so" in said
-        assert "can use fast at once, but snippets only after the snippet `%restart`" in said
+        assert "%restart" not in said
 
 
 @needs_shell

@@ -40,6 +40,9 @@ class FakeInterpreter:
         self.exit = asyncio.get_running_loop().create_future()
         self.reply, self.network = {}, SimpleNamespace(open=0)
 
+    def may_link(self, _source):
+        return False
+
     def check_alive(self):
         if self.ended:
             raise ClosedError("it has ended")

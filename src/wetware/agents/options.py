@@ -126,10 +126,7 @@ def describe_sandbox(
 def _installable(spec: SessionSpec) -> str:
     listed = [each for each in spec.get("installable") or () if package_name_of(each) not in ALTERNATIVES]
     if ANY_PACKAGE in listed:
-        return (
-            "`pip install` can add any package that is pure Python, or has a WebAssembly wheel. "
-            "Install packages first: if pip asks for `%restart`, run that snippet, which clears variables."
-        )
+        return "`pip install` can add any package that is pure Python, or has a WebAssembly wheel."
     if listed:
         return f"From an index, `pip install` can add only {', '.join(listed)}."
     return "`pip install` cannot add packages from an index."

@@ -21,6 +21,7 @@ __all__ = [
     "command_scripts",
     "has_version_bound",
     "is_emscripten_wheel",
+    "mentions_pip",
     "real_pip_folder",
 ]
 
@@ -41,6 +42,7 @@ SOURCE_SUFFIXES: Final = (".tar.gz", ".tgz", ".zip")
 WASI_PLATFORM_TAGS: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
 """The platform tags of wheels for the sandbox: two spellings of WASI, and the tag from PEP 783."""
 
+_PIP_WORD: Final = re.compile(r"\bpip\d?\b")
 _ENTRY_POINT: Final = re.compile(
     r"(\w[\w.+-]{0,99})\s*=\s*([\w.]{1,200})\s*:\s*(\w{1,100})([\w.]{0,100})\s*(?:\[.*)?", re.ASCII
 )
@@ -63,6 +65,11 @@ class Delivery(TypedDict):
 
     size: int
     findings: list[FindingRecord]
+
+
+def mentions_pip(source: str) -> bool:
+    """Return whether a snippet or a line may run pip."""
+    return "pip" in source and _PIP_WORD.search(source) is not None
 
 
 def real_pip_folder() -> Path | None:

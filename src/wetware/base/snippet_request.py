@@ -97,7 +97,10 @@ class Request(TypedDict, total=False):
     script: bool  # these three are described in `guest/script.py`
     may_await: bool
     fetch: Sequence[str]
-    action: Literal["prepare", "after_resume", "end_all", "wait_for_files"]  # runs instead of `source`
+    may_link: bool  # the snippet may pause, so that its host links new native modules (`guest/step_parts.py`)
+    link_problem: str  # with the action "continue": why the host has not linked them
+    is_busy: bool  # that problem is only running work
+    action: Literal["prepare", "after_resume", "end_all", "wait_for_files", "continue"]  # instead of `source`
     program: str  # with an action: the new `sys.argv`, and a working directory to create
     arguments: Sequence[str]
     directory: str

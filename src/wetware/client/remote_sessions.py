@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Any, cast
 
 from wetware.capnp.client import hook_of
-from wetware.sandbox.snapshots.saved import SavedSession
+from wetware.sandbox.snapshots.saved import SavedSession, SessionLimits
 from wetware.schema.sandbox_capnp import Sandbox
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.wire import ProgramForFiles
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_process import RemoteProcess
     from wetware.process.handle import ProcessHandle
-    from wetware.sandbox.snapshots.saved import CurrentFiles, SessionLimits, Start
+    from wetware.sandbox.snapshots.saved import CurrentFiles, Start
     from wetware.schema.core_capnp import Limits_Fields, State
 
 __all__ = ["RemoteFiles", "RemoteSession", "RemoteSessions"]
@@ -96,6 +96,15 @@ class RemoteSessions:
     ) -> ProgramForFiles:
         """See `Sessions.program_for_files`."""
         return ProgramForFiles(program, cast("RemoteSession", await self.find(saved)).state)
+
+    async def with_new_modules(self, process: ProcessHandle, saved: SavedSession) -> SavedSession | None:
+        """See `Sessions.with_new_modules`."""
+        linking = self._node.executor.link_modules(
+            process=cast("RemoteProcess", process).capability, state=cast("RemoteSession", saved).state
+        )
+        if not (state := (await self._node.await_slow_request(linking)).state):
+            return None
+        return await self.snapshot_from_capture(state, SessionLimits(saved.limits, saved.step_limits))
 
     async def capture_when_idle(
         self,

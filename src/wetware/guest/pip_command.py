@@ -38,6 +38,7 @@ from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
 from wetware.guest import host
 from wetware.guest.requirements import marker_holds, version_matches
+from wetware.guest.runner import new_modules
 from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 
 if TYPE_CHECKING:
@@ -322,6 +323,7 @@ def _add(
         return [warning, *_add(wanted, others, renewed, alone=alone)]
     names = sorted(f"{each.name}-{each.version}" for each in sent.values())
     _unpack(archive)
+    new_modules.look()
     for name, package in _present().items():
         if name in sent:
             _add_commands(package)

@@ -104,18 +104,6 @@ def _warn_of_replaced(factory: Factory, chosen: RequirementSet) -> None:
             logging.getLogger("pip").warning("%s", pip_command.STILL_IMPORTED.format(granted))
 
 
-def _warn_of_native(chosen: RequirementSet) -> None:
-    """Ask for a restart now: libraries hide or reword the `ImportError` that would explain it later."""
-    links = {
-        name: each.link for name, each in chosen.requirements.items() if name != COMPRESSION and each.link
-    }
-    native = [name for name, link in links.items() if link.filename[:-4].endswith(WASI_PLATFORM_TAGS)]
-    if native and sys.prefix == sys.base_prefix:
-        logging.getLogger("pip").warning(
-            "commands can use %s at once, but snippets only after the snippet `%%restart`", ", ".join(native)
-        )
-
-
 def _installed_dependents(wanted: InstallRequirement) -> Iterator[str]:
     """Yield the packages from the host that need this one. They may be the reason why it is permitted."""
     while not isinstance(wanted := wanted.comes_from, str | None):
@@ -173,8 +161,6 @@ class _HostIndex:
         is_installing = not self._resolutions and "target_dir" in self.options
         if is_installing and SNIPPET_VARIABLE in os.environ:
             _warn_of_replaced(resolver.factory, chosen)
-        if is_installing and not any(map(self.options.get, ("target_dir", "prefix_path", "dry_run"))):
-            _warn_of_native(chosen)
         return chosen
 
     def dependencies(

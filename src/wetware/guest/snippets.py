@@ -38,7 +38,17 @@ from wetware.base.process_calls import Operation
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import is_envelope
 from wetware.errors import LocalError, TypedValueError
-from wetware.guest import background_work, display, host, job, outcome, snapshot_resources, threads, unstarted
+from wetware.guest import (
+    background_work,
+    display,
+    host,
+    job,
+    outcome,
+    snapshot_resources,
+    step_parts,
+    threads,
+    unstarted,
+)
 from wetware.guest.host_objects import CALL_LOGS, report_idleness
 from wetware.guest.interruption import Interruption
 from wetware.guest.loop import GuestLoop, new_event_loop
@@ -49,7 +59,7 @@ from wetware.guest.runner import (
     command_view,
     figures,
     hints,
-    installed_modules,
+    new_modules,
     preload,
     site_packages,
     time_zone,
@@ -131,7 +141,7 @@ class SnippetRunner:
         self.persistent = first.get("persistent", False)
         if self.persistent:
             self._given_variables, self._packages = dict(os.environ), first.get("packages")
-            installed_modules.note_start()
+            new_modules.note_session()
             self._interruption.install()
             self._detach_stdin()
             changed_modules.watch()
@@ -189,6 +199,8 @@ class SnippetRunner:
 
     def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
         names = self.module.__dict__
+        if "may_link" in request or request.get("action") == "continue":
+            return step_parts.run(request, self._run_source, self._loop)
         if "action" in request:
             return _run_action(request)
         if "script" in request:
@@ -202,7 +214,8 @@ class SnippetRunner:
         source, name = request["source"], request["name"]
         if source == snippet_request.CALL_SOURCE:
             return self._value_fields(self._call_function(*names.pop(snippet_request.CALL_VARIABLE)))
-        linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
+        cell = request.get("cell", source)  # of which the source may be a part
+        linecache.cache[name] = len(cell), None, cell.splitlines(keepends=True), name
         try:
             codes = compile_snippet(source, name)
         except SyntaxError:  # valid Python never pays for the translation, and is never changed by it
@@ -482,6 +495,8 @@ class SnippetRunner:
             reply["version"] = snippet_request.VERSION
         elif threads.has_other_threads() and not self._keeps_modules:
             self._warn_of_listeners()
+        if (spawning.STARTED or new_modules.UNLINKED) and not self._keeps_modules and new_modules.look():
+            reply["may_link"], self._short_value = True, ""
         if hooks.RESTART_REQUESTS:  # the host first makes sure that the files outlive this process
             hooks.RESTART_REQUESTS.clear()
             reply["restart"], self._short_value = self._packages or [], ""

@@ -70,7 +70,13 @@ if TYPE_CHECKING:
     from wetware.host.sandbox_capability import SandboxFacade
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.owner import Owner
-    from wetware.schema.core_capnp import Session, SpawnRequest, Started_Fields
+    from wetware.schema.core_capnp import (
+        Executor_LinkModulesResults_Fields,
+        Session,
+        SpawnRequest,
+        Started_Fields,
+        State,
+    )
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.spawn.process_info import ProcessInfo
@@ -587,6 +593,14 @@ class ExecutorFacade(Executor_Server):
                 "cannot snapshot the process: it is on another node, or not visible to this session"
             )
         return {"state": await states.capture_when_idle(found, limits, self.check)}
+
+    async def link_modules(
+        self, *, process: ProcessClient, state: State, context: object
+    ) -> Executor_LinkModulesResults_Fields:
+        states, found = self._session_states(), await local_process_of(process, self._guests.executor)
+        if found is None or found.reason is not None or not self.is_visible(found.entry):
+            raise LocalError("the process has ended, is on another node, or is not visible to this session")
+        return {"state": await states.with_new_modules(found, state, self.check)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
         return {"state": await self._session_states().state_for_cid(bytes(cid), self.check)}

@@ -46,9 +46,7 @@ async def with_saved_modules(
         modules = await asyncio.to_thread(saved_modules, files, limits.module_size, environments=False)
         # The linked program preloads nothing, so it also serves if pip has replaced a preloaded package.
         if isinstance(program, PythonProgram) and (modules or _replaces_granted_package(program, files)):
-            linked = await on_behalf_of(account, loader.link_installed(program, modules))
-            linked.initial_memory_charge(limits.memory)  # it raises if their static data does not fit
-            return linked
+            return await on_behalf_of(account, loader.link_installed(program, modules, limits.memory))
     return program
 
 
@@ -70,7 +68,7 @@ async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, 
             if modules := await asyncio.to_thread(
                 saved_modules, files, limits.module_size, environments=True
             ):
-                linked = await on_behalf_of(account, loader.link_installed(program, modules))
+                linked = await on_behalf_of(account, loader.link_installed(program, modules, limits.memory))
                 other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
                 plan["isolated"] = code.with_interpreter_for_commands(other)
 

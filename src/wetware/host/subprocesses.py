@@ -46,7 +46,15 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["NodeLauncher", "RunningCommand", "SandboxLinker", "for_account_of", "sandbox_of", "start_command"]
+__all__ = [
+    "NodeLauncher",
+    "RunningCommand",
+    "SandboxLinker",
+    "for_account_of",
+    "paid_by",
+    "sandbox_of",
+    "start_command",
+]
 
 T = TypeVar("T")
 
@@ -72,6 +80,17 @@ async def for_account_of(root: Process, loading: Awaitable[T]) -> T:
     return await on_behalf_of("" if root.entry.owner is None else root.entry.owner.name, loading)
 
 
+async def paid_by(root: Process, loading: Awaitable[T]) -> T:
+    """Like `for_account_of`, and charge the compiler's CPU time to the sandbox's budgets."""
+    # Not as the process's own CPU time: between two steps, that would end a session.
+    charge, budgets = root.executor.memory.charge, root.fiber.budgets
+    before = compiler_payer.set(lambda seconds: charge(budgets, int(seconds * 1e9)))
+    try:
+        return await for_account_of(root, loading)
+    finally:
+        compiler_payer.reset(before)
+
+
 class SandboxLinker:
     """Links the native modules that one sandbox has installed, at most `MAX_LINKS` times."""
 
@@ -86,13 +105,7 @@ class SandboxLinker:
             problem = f"they have changed {MAX_LINKS} times in this interpreter: run the snippet `%restart`"
             raise LimitError(problem, limit="links", allowed=MAX_LINKS)
         self._count += 1
-        # Not as the process's own CPU time: between two steps, that would end a session.
-        charge, budgets = root.executor.memory.charge, root.fiber.budgets
-        before = compiler_payer.set(lambda seconds: charge(budgets, int(seconds * 1e9)))
-        try:
-            return await for_account_of(root, self._loader.link_installed(program, modules))
-        finally:
-            compiler_payer.reset(before)
+        return await paid_by(root, self._loader.link_installed(program, modules, root.fiber.limits.memory))
 
 
 class NodeLauncher:

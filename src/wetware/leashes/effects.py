@@ -62,7 +62,7 @@ EFFECTS: Final = {
     "cluster:View": "lookup iter>lookup reverse* snapshot* unaccepted*",
     "cluster:View_Handler": "recv",
     "core:Executor inheritance:Inheritable,Inheritance": (
-        "spawn=exec=execCached ps ended find bytecodeCache prepare introduce rest saved "
+        "spawn=exec=execCached ps ended find bytecodeCache prepare introduce rest saved linkModules "
         "narrowed* dialPeer* inherit* executorOf*"
     ),
     "core:MonitorHandler": "ended",

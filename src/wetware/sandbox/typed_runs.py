@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.base.installation import mentions_pip
 from wetware.base.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
 from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.base.typed_values.packing import pack
@@ -41,6 +42,8 @@ def typed_request(request: Request) -> Request:
     if request["source"] == "%restart":  # which the host runs itself
         return request
     values = {TYPED_VARIABLE: [request["source"], sealed_values(request.get("values"))]}
+    if mentions_pip(request["source"]):  # which the session could no longer see
+        request = {**request, "may_link": True}
     return {**request, "source": TYPED_SOURCE, "values": values}
 
 

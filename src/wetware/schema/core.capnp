@@ -116,6 +116,10 @@ interface Executor {
 
   saved @12 (cid :Data) -> (state :State);
   # Return a saved session of the caller's account, from any node of the cluster.
+
+  linkModules @13 (process :Process.Process, state :State) -> (state :State);
+  # Return a state whose interpreter also has the native modules that pip has installed among its files, or
+  # null if it lacks none. `state` is from `rest` of the running `process`, which has the limits and pays.
 }
 
 interface State {

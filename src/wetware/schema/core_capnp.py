@@ -461,6 +461,29 @@ class Executor_SavedResults_Pipeline(_rt.Pipeline):
     state: _rt.Pipelined[State] = _rt.pipelined(0)
 class Executor_SavedResults_Promise(Executor_SavedResults_Pipeline, _rt.PendingCall[Executor_SavedResults]): __slots__ = ()
 
+class Executor_LinkModulesParams(_rt.StructReader, size=(0, 2), id=0xb602916004d1f5ee):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Executor_LinkModulesParams_Builder"
+    process: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(0)
+    state: _rt.Interface[State, State_Server] = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Executor_LinkModulesParams_Fields]) -> Executor_LinkModulesParams_Builder:
+        return _rt.new_message(Executor_LinkModulesParams_Builder, fields)
+class Executor_LinkModulesParams_Builder(Executor_LinkModulesParams, _rt.StructBuilder): __slots__ = ()
+
+class Executor_LinkModulesResults(_rt.StructReader, size=(0, 1), id=0xc17362be2e864443):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Executor_LinkModulesResults_Builder"
+    state: _rt.Interface[State, State_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Executor_LinkModulesResults_Fields]) -> Executor_LinkModulesResults_Builder:
+        return _rt.new_message(Executor_LinkModulesResults_Builder, fields)
+class Executor_LinkModulesResults_Builder(Executor_LinkModulesResults, _rt.StructBuilder): __slots__ = ()
+class Executor_LinkModulesResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    state: _rt.Pipelined[State] = _rt.pipelined(0)
+class Executor_LinkModulesResults_Promise(Executor_LinkModulesResults_Pipeline, _rt.PendingCall[Executor_LinkModulesResults]): __slots__ = ()
+
 class Executor(_rt.Client, id=0x804fe3440f678ff3):
     """Runs programs as processes. Only the holder's own process and its descendants are visible through an
     executor, unless access to all processes was granted.
@@ -492,6 +515,8 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     RestResults: _rt.TypeAlias = "Executor_RestResults"
     SavedParams: _rt.TypeAlias = "Executor_SavedParams"
     SavedResults: _rt.TypeAlias = "Executor_SavedResults"
+    LinkModulesParams: _rt.TypeAlias = "Executor_LinkModulesParams"
+    LinkModulesResults: _rt.TypeAlias = "Executor_LinkModulesResults"
     Server: _rt.TypeAlias = "Executor_Server"
     @_rt.method(0)
     def exec(self, **params: _rt.Unpack[Executor_ExecParams_Fields]) -> Executor_ExecResults_Promise:
@@ -566,6 +591,12 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     def saved(self, **params: _rt.Unpack[Executor_SavedParams_Fields]) -> Executor_SavedResults_Promise:
         """Return a saved session of the caller's account, from any node of the cluster."""
         ...
+    @_rt.method(13)
+    def link_modules(self, **params: _rt.Unpack[Executor_LinkModulesParams_Fields]) -> Executor_LinkModulesResults_Promise:
+        """Return a state whose interpreter also has the native modules that pip has installed among its files, or
+        null if it lacks none. `state` is from `rest` of the running `process`, which has the limits and pays.
+        """
+        ...
 class Executor_Server(_rt.Server, client=Executor):
     __slots__ = ()
     @_rt.abstractmethod
@@ -622,6 +653,10 @@ class Executor_Server(_rt.Server, client=Executor):
     async def saved(
         self, *, cid: memoryview, context: _rt.CallContext,
     ) -> _rt.Returns[Executor_SavedResults, Executor_SavedResults_Fields]: ...
+    @_rt.abstractmethod
+    async def link_modules(
+        self, *, process: process_capnp.Process, state: State, context: _rt.CallContext,
+    ) -> _rt.Returns[Executor_LinkModulesResults, Executor_LinkModulesResults_Fields]: ...
 
 class State_InfoResults(_rt.StructReader, size=(2, 1), id=0xfc6ee86f71c38b37):
     __slots__ = ()
@@ -1226,6 +1261,13 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "cid": "_rt.Bytes | None",
     }, total=False)
     Executor_SavedResults_Fields = _rt.TypedDict("Executor_SavedResults_Fields", {
+        "state": "State | State_Server | None",
+    }, total=False)
+    Executor_LinkModulesParams_Fields = _rt.TypedDict("Executor_LinkModulesParams_Fields", {
+        "process": "process_capnp.Process | process_capnp.Process_Server | None",
+        "state": "State | State_Server | None",
+    }, total=False)
+    Executor_LinkModulesResults_Fields = _rt.TypedDict("Executor_LinkModulesResults_Fields", {
         "state": "State | State_Server | None",
     }, total=False)
     State_InfoResults_Fields = _rt.TypedDict("State_InfoResults_Fields", {

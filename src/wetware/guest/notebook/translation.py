@@ -15,7 +15,9 @@ import tokenize
 from itertools import chain
 from typing import Final
 
-__all__ = ["translate"]
+from wetware.base.installation import mentions_pip
+
+__all__ = ["split_after_pip", "translate"]
 
 _MAGICS: Final = "__import__('importlib').import_module('wetware.guest.notebook.magics')"
 """An expression for the module, so that no name is added to the snippet's variables."""
@@ -49,6 +51,27 @@ def translate(source: str) -> str:
         else:
             lines[first:] = [f"{_MAGICS}.run_cell({name!r}, {rest!r}, {''.join(lines[at:])!r})\n"]
     return "".join(lines)
+
+
+def split_after_pip(source: str) -> list[str]:
+    """Split a cell after each unindented line that runs pip. Blank lines keep the numbers of the lines."""
+    lines = io.StringIO(source, newline="").readlines()
+    parts = []
+    begin = at = 0
+    while at < len(lines):
+        if (found := _NOTEBOOK_LINE.match(lines[at])) is None:
+            at += _statement_length(lines, at)
+            continue
+        if found["sign"] == "%%":  # it applies to the whole rest
+            break
+        is_pip = not lines[at][0].isspace() and mentions_pip(lines[at])
+        at += 1
+        while lines[at - 1].rstrip().endswith("\\") and at < len(lines):
+            at += 1
+        if is_pip and at < len(lines):
+            parts.append("\n" * begin + "".join(lines[begin:at]))
+            begin = at
+    return [*parts, "\n" * begin + "".join(lines[begin:])]
 
 
 def _statement_length(lines: list[str], at: int) -> int:

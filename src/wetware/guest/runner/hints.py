@@ -625,16 +625,16 @@ def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | 
     return None
 
 
-def _restart_hint(error: BaseException, _files: Collection[str]) -> str | None:
+def _native_module_hint(error: BaseException, _files: Collection[str]) -> str | None:
     """Repeat the remedy at the end, because libraries such as pandas bury it under their own advice."""
     cause = error.__cause__ or error.__context__
-    if isinstance(error, ImportError) and getattr(cause, "needs_restart", False):
-        return "a native module was installed after this interpreter started: run the snippet `%restart`"
+    if isinstance(error, ImportError) and getattr(cause, "is_unlinked", False):
+        return str(cause)
     return None
 
 
 _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
-    _restart_hint,
+    _native_module_hint,
     _chart_hint,
     _parquet_hint,
     _missing_module_hint,

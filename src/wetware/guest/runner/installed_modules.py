@@ -3,24 +3,22 @@
 from __future__ import annotations
 
 import _imp
-import math
-import os
-import time
 from importlib.machinery import ExtensionFileLoader, ModuleSpec
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.library_names import exact_library_name
+from wetware.guest.runner import new_modules
 from wetware.guest.runner.site_packages import SITE_PACKAGES
 
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["explain_in_command", "install", "note_start"]
+__all__ = ["explain_in_command", "install"]
 
 _WASM_MAGIC: Final = b"\0asm"
-_IN_SNIPPET: Final = (
-    "it was installed after this interpreter started. Run the snippet `%restart`, which keeps the files but "
-    "not the variables, and import it again; or use it in a new `python` command"
+_UPGRADED: Final = (
+    "its package was upgraded after a snippet had imported it. Run the snippet `%restart`, which keeps the "
+    "files but not the variables; or use it in a `python` command"
 )
 _IN_COMMAND: Final = (
     "a command has only the native modules that were installed before it started, in its environment or on "
@@ -31,17 +29,11 @@ _NOT_LINKED: Final = (
     "Import it in a `python` command, which either works or says why not"
 )
 _why_missing = [_NOT_LINKED]
-_session_start = [math.inf]
 
 
 def install() -> None:
     """Replace the way in which the standard loader opens a module's file."""
     setattr(ExtensionFileLoader, "create_module", _create_module)  # noqa: B010 - mypy refuses an assignment
-
-
-def note_start() -> None:
-    """Note that a session's interpreter starts now, so that a restart would get later installations."""
-    _session_start[0] = time.time()
 
 
 def explain_in_command(problem: str) -> None:
@@ -55,20 +47,27 @@ def _create_module(loader: ExtensionFileLoader, spec: ModuleSpec) -> ModuleType:
         content = loader.get_data(path)
     except OSError as error:
         raise ImportError(f"{path}: {error.strerror}", name=spec.name, path=path) from None
-    problem = "it is machine code for another system, and the sandbox runs only WebAssembly"
-    if content.startswith(_WASM_MAGIC):
-        in_folder = "/".join(path.split("/")[-spec.name.count(".") - 1 :])
-        library = exact_library_name(f"/{in_folder}", content)
-        try:
-            module = _imp.create_dynamic(ModuleSpec(spec.name, loader, origin=library))
-        except ImportError as error:
-            if error.path != library:  # the module's own code has raised it
-                raise
-            is_new = os.stat(path).st_mtime > _session_start[0]  # noqa: PTH116 - `Path` is slower
-            problem = _IN_SNIPPET if is_new and path.startswith(SITE_PACKAGES) else _why_missing[0]
-        else:
-            module.__file__ = path  # replace the name that was given to `dlopen`
-            return module
+    if not content.startswith(_WASM_MAGIC):
+        raise _failure(
+            spec, path, "it is machine code for another system, and the sandbox runs only WebAssembly"
+        )
+    in_folder = "/".join(path.split("/")[-spec.name.count(".") - 1 :])
+    if new_modules.is_outdated(spec.name):
+        raise _failure(spec, path, _UPGRADED, is_unlinked=True)
+    library = exact_library_name(f"/{in_folder}", content)
+    try:
+        module = _imp.create_dynamic(ModuleSpec(spec.name, loader, origin=library))
+    except ImportError as error:
+        if error.path != library:  # the module's own code has raised it
+            raise
+    else:
+        module.__file__ = path  # replace the name that was given to `dlopen`
+        return module
+    problem = new_modules.note_failed_import(in_folder) if path.startswith(SITE_PACKAGES) else ""
+    raise _failure(spec, path, problem or _why_missing[0], is_unlinked=bool(problem))
+
+
+def _failure(spec: ModuleSpec, path: str, problem: str, *, is_unlinked: bool = False) -> ImportError:
     failure = ImportError(f"cannot load the native module {spec.name}: {problem}", name=spec.name, path=path)
-    vars(failure)["needs_restart"] = problem is _IN_SNIPPET  # for `hints.py`
-    raise failure
+    vars(failure)["is_unlinked"] = is_unlinked  # for `hints.py`
+    return failure

@@ -264,8 +264,8 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         )
                     except (ValueError, TypeError, RecursionError):
                         raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
-                    with box.terms.steps.running(), relay.following(box.owner.running):
-                        result = await box.owner.run(request, box.terms.steps.allowed_seconds(seconds))
+                    allowed = box.terms.steps.allowed_seconds(seconds)
+                    result = await box.owner.run(request, allowed, follow=partial(_following, box, relay))
                     losses = await box.record_warnings()
             await relay.finish()
         fields = await _outcome_fields(result, losses, self._access.account)
@@ -420,16 +420,21 @@ class _OutputRelay(wire.OutputSink_Server):
     def __init__(self, sink: wire.OutputSink) -> None:
         self._sink = sink
         self._unsent = bytearray(), bytearray()
+        self._passed = [0, 0]  # the bytes of each stream, in all parts of the snippet
         self._sending: asyncio.Task[None] | None = None
 
     async def write(self, *, stdout: memoryview, stderr: memoryview, context: object) -> None:
         await self._sink.write(stdout=stdout, stderr=stderr)
 
     @contextlib.contextmanager
-    def following(self, running: RunningInterpreter) -> Iterator[None]:
-        """Send the new output of the block's snippet whenever that waits."""
+    def following(self, running: RunningInterpreter, earlier: Result | None) -> Iterator[None]:
+        """Send the new output of the block's snippet whenever that waits, after that of its earlier parts."""
         steps = running.steps
         passed = [0, 0]
+        if earlier is not None and self._sink:
+            for number, whole in enumerate((earlier.stdout_bytes, earlier.stderr_bytes)):
+                self._unsent[number].extend(whole[self._passed[number] :])
+                self._passed[number] = len(whole)
 
         def pass_on() -> None:
             for number, stream in enumerate(
@@ -437,10 +442,11 @@ class _OutputRelay(wire.OutputSink_Server):
             ):
                 end = end_of_output(stream, steps.token.encode(), passed[number])
                 part = stream[
-                    passed[number] : min(end, passed[number] + steps.meter.max_output - sum(passed))
+                    passed[number] : min(end, passed[number] + steps.meter.max_output - sum(self._passed))
                 ]
                 self._unsent[number].extend(part)
                 passed[number] += len(part)
+                self._passed[number] += len(part)
             if any(self._unsent):
                 self._sending = self._sending or asyncio.create_task(self._send())
 
@@ -471,6 +477,15 @@ class _OutputRelay(wire.OutputSink_Server):
     def close(self) -> None:
         if self._sending is not None:
             self._sending.cancel()
+
+
+@contextlib.contextmanager
+def _following(
+    box: AwakeSandbox, relay: _OutputRelay, running: RunningInterpreter, earlier: Result | None
+) -> Iterator[None]:
+    """Count the CPU time of one part of a snippet, and relay its output."""
+    with box.terms.steps.running(), relay.following(running, earlier):
+        yield
 
 
 def _kill_unwanted(box: AwakeSandbox, started: sandbox_capnp.Sandbox_StartResults_Fields) -> None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from wetware.base.installation import INSTALLER_NAME
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LocalError
 from wetware.host.process import Process
 from wetware.sandbox import old_guests
 from wetware.sandbox.agent_limits import with_agent_defaults
@@ -52,12 +52,14 @@ class Origin(NamedTuple):
         renewed: Whether to reseed the random number generators.
         takes_inputs: Whether it gets the options' `values`, `files` and `env`, although it has variables.
         losses: Those that the saved state shows.
+        has_new_modules: Whether native modules were just added to it, which have never run.
     """
 
     start: Start | None = None
     renewed: bool = False
     takes_inputs: bool = False
     losses: Sequence[Loss] = ()
+    has_new_modules: bool = False
 
 
 Launched = tuple[RunningInterpreter, SavedSession | None]
@@ -124,6 +126,8 @@ class Launcher:
         """Start a process. It gets the files of a state without variables only with `keep_files`."""
         start = None if origin.start is None else await self.node.sessions.find(origin.start)
         running = await self._spawn(origin, start, with_modules=True)
+        if running is None and origin.has_new_modules:
+            raise LocalError("one of them ends the interpreter as soon as that starts")
         running = running or await self._spawn(origin, start, with_modules=False)
         assert running is not None, "only native modules make it give up"
         running.watch_cpu(DEFAULT_DEADLINE_SECONDS)
@@ -152,11 +156,12 @@ class Launcher:
             program = plain = await snippet_runner_for(node, options)
             if start is not None and with_modules:
                 program = await node.sessions.program_for_files(start, plain, limits)
+        is_on_trial = origin.has_new_modules or program is not plain
         options.update(stdin="pipe", stdout="pipe", stderr="pipe")
         try:
             process = await node.spawn_sandbox(cast("Runnable", program), **cast("StartSpec", options))
         except BrokenError:  # some spawners report a process that has ended at once
-            if program is plain:
+            if not is_on_trial:
                 raise
             return None
         given = self.spec.get("step_limits")
@@ -183,7 +188,7 @@ class Launcher:
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
             await steps.streams.send(await encode_inputs(first, served_account(node)))
-            if program is not plain:
+            if is_on_trial:
                 # A module's start function runs in every process. It must not keep the user from the files.
                 await steps.run(plain_request("", "<start>"), DEFAULT_DEADLINE_SECONDS, None)
                 if steps.ended is not None:
@@ -202,6 +207,7 @@ class Launcher:
             calls=calls,
             call_place=self._call_place,
             installer=installer,
+            may_lack_modules=start is not None,
         )
 
     async def _first_request(

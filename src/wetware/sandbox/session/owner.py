@@ -34,6 +34,7 @@ from wetware.sandbox.result_values import plain_field
 from wetware.sandbox.session.launcher import Launched, Origin
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
+from wetware.sandbox.session.step_parts import Follow, finish_step, unfollowed
 from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, kept_in
 
 if TYPE_CHECKING:
@@ -120,8 +121,10 @@ class SessionOwner:
             raise
 
     async def _start_from(self, origin: Origin, *, is_stored: bool = True) -> None:
-        running, start = await self._launch(origin)
-        losses = origin.losses
+        await self._adopt(await self._launch(origin), origin.losses, is_stored=is_stored)
+
+    async def _adopt(self, launched: Launched, losses: Sequence[Loss], *, is_stored: bool) -> None:
+        running, start = launched
         # A name has no record of losses. Only the files, being newer than the variables, show a crash.
         if self.life.saving is Saving.WHEN_IDLE and start is not None and start.files_are_newer:
             losses = losses or [Loss(LossKind.CRASH, kept_in(start))]
@@ -212,7 +215,11 @@ class SessionOwner:
 
     # --- snippets
     async def run(
-        self, request: Request, seconds: float | None, on_output: Callable[[str], object] | None = None
+        self,
+        request: Request,
+        seconds: float | None,
+        on_output: Callable[[str], object] | None = None,
+        follow: Follow = unfollowed,
     ) -> Result:
         """Run a snippet in the current process, and replace that if it ends. The caller has the turn."""
         running = self.running
@@ -220,7 +227,12 @@ class SessionOwner:
         is_restart = request["source"] == "%restart"
         if is_restart:  # an old or a damaged interpreter cannot ask for it
             request |= {"source": PACKAGES_SOURCE, "quiet": True}
-        result = await running.run(request, seconds, on_output)
+        elif running.may_link(request["source"]):
+            request["may_link"] = True
+        with follow(running, None):
+            result = await running.run(request, seconds, on_output)
+        if "may_link" in request:
+            running, result = await finish_step(self, running, result, request, seconds, on_output, follow)
         await self.place.confirm(result.reason)
         packages = running.steps.streams.reply.get("restart")
         if is_restart and running.steps.ended is None:
@@ -236,6 +248,63 @@ class SessionOwner:
         if on_output is not None:
             on_output(text)
         return replaced(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
+
+    # --- new native modules
+    async def link_modules(self) -> None:
+        """Continue in a process that has the newly installed native modules. The caller has the turn.
+
+        Raises `WetwareError` if that is impossible. The session keeps its state, and usually still runs.
+        """
+        running = self.running
+        limits = running.limits.whole
+        if not self.life.survives_crashes and {limits.total_cpu, limits.deadline} != {None}:
+            raise BrokenError("a new process would reset the session's limits `total_cpu` and `deadline`")
+        for command in self.requests.commands():
+            raise SandboxBusyError(
+                f"the command with pid {command.pid} is still running: wait for it, or stop it"
+            )
+        async with running.undisturbed():
+            before = await running.snapshot()
+            connections = running.connections_made
+        linked = await running.with_new_modules(before)  # compiling can take a minute, and delays no request
+        if linked is None:
+            return
+        async with self.lock, running.undisturbed():
+            if running is not self._running or not self.is_running:
+                raise ClosedError("the interpreter has ended meanwhile")
+            if running.connections_made != connections:  # the files may have changed
+                before = await running.snapshot()
+                linked = await running.with_new_modules(before)
+            if linked is not None:
+                await uninterrupted(self._move_to_linked(linked, before))
+
+    async def _move_to_linked(self, linked: SavedSession, before: SavedSession) -> None:
+        """Replace the process by one from `linked`; or else by one from `before`, and raise."""
+        former = self.running
+        await former.close()  # first, because two processes cannot share a writable directory
+        try:
+            launched = await self._launch(Origin(linked, has_new_modules=True))
+        except WetwareError:
+            await self._move_back(former, before)
+            raise
+        await self._take_over(former, launched)
+
+    async def _move_back(self, former: RunningInterpreter, before: SavedSession) -> None:
+        try:
+            launched = await self._launch(Origin(before))
+        except WetwareError:
+            save = self.life.begin_save(time.monotonic())
+            async with self._saving():
+                await self._store(before, Then.SLEEP, save)
+            self.life.saved(save, time.monotonic(), is_last=True)
+            self.life.fell_asleep()
+            await self._let_go(Then.SLEEP)
+            raise
+        await self._take_over(former, launched)
+
+    async def _take_over(self, former: RunningInterpreter, launched: Launched) -> None:
+        await self._adopt(launched, (), is_stored=False)
+        former.successor = self._running
 
     # --- the end of an interpreter
     async def _restart(self, packages: object) -> str:

@@ -10,17 +10,18 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.base.installation import mentions_pip
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, WetwareError
+from wetware.errors import ClosedError, SandboxBusyError, WetwareError
 from wetware.process.reasons import NODE_CPU, Limit
 from wetware.sandbox import old_guests
-from wetware.sandbox.core.lifecycle import END_SECONDS
+from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS, END_SECONDS
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.guest_protocol import GuestProtocol, plain_request
 from wetware.sandbox.replies import encode_request
@@ -85,6 +86,9 @@ class RunningInterpreter:
         installer: Serves its pip.
         listener: Its owner, if it has one.
         is_ready: Whether its start-up is complete.
+        may_lack_modules: Whether native modules may have been installed that it does not have.
+        connections_made: The number of its commands and file operations so far.
+        successor: The process that has taken over its state, and the requests that were waiting for it.
     """
 
     node: Spawner
@@ -98,8 +102,12 @@ class RunningInterpreter:
     installer: Installer | None
     listener: Listener | None = None
     is_ready: bool = False
+    may_lack_modules: bool = False
+    connections_made: int = 0
+    successor: RunningInterpreter | None = None
     _startup: Result | None = None  # until the first snippet reports it
     _connections: int = 0
+    _has_disconnected: asyncio.Event = field(default_factory=asyncio.Event)
     _no_new_commands: asyncio.Lock = field(default_factory=asyncio.Lock)
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -116,6 +124,10 @@ class RunningInterpreter:
         if self.steps.meter.local is not None:
             return not getattr(self.steps.meter.local.fiber, "loads_late", True)
         return bool(getattr(self.steps.process, "has_fixed_code", False))
+
+    def may_link(self, source: str) -> bool:
+        """Return whether a snippet must look for new native modules. Only then does it cost anything."""
+        return self.may_lack_modules or mentions_pip(source)
 
     def check_alive(self) -> None:
         """Raise `ClosedError` if the process has ended."""
@@ -162,20 +174,29 @@ class RunningInterpreter:
 
     # --- steps
     async def run(
-        self, request: Request, seconds: float | None, on_output: Callable[[str], object] | None = None
+        self,
+        request: Request,
+        seconds: float | None,
+        on_output: Callable[[str], object] | None = None,
+        spent: float = 0.0,
     ) -> Result:
-        """Run a snippet, by default within the deadline of a step."""
+        """Run a snippet, by default within the deadline of a step, which has `spent` CPU seconds so far."""
         steps = self.steps
         seconds = steps.meter.seconds if seconds is None else seconds
         with traced_snippet(self.node, self.calls) as traced:
             if not self.is_ready:
                 await self._start_up(max(seconds, DEFAULT_DEADLINE_SECONDS if steps.has_step_limits else 0))
             async with self._lock:
+                if spent:
+                    steps.cpu_used = (await steps.meter.cpu_and_memory())[0] - spent
                 try:
                     running = self._run_snippet(await self.guest.encode(request), seconds, on_output)
+                    if "may_link" in request:
+                        self.may_lack_modules = False
                     result = await (self.call_place.step(running) if self.call_place else running)
                 finally:
                     self.watch_cpu()
+                    self.may_lack_modules |= "may_link" in steps.streams.reply
             if traced is not None:
                 traced.ended(result.reason, ok=result.ok)
         return result
@@ -219,16 +240,37 @@ class RunningInterpreter:
         """Give access to the files and commands of the process. Raises `ClosedError`."""
         await self._start_up(DEFAULT_DEADLINE_SECONDS)
         async with self._no_new_commands:
-            self.check_alive()
-            self._connections += 1
+            if self.successor is None:
+                self.check_alive()
+                self._connections += 1
+                self.connections_made += 1
+        if self.successor is not None:
+            async with self.successor.connect() as connection:
+                yield connection
+            return
         self.steps.stop_idle_watch()
         try:
             yield self._connection
         finally:
             self._connections -= 1
+            self._has_disconnected.set()
+            self.may_lack_modules = True
             self.steps.cpu_used = None  # the next snippet must not be charged for a command
             if not self.is_busy:
                 self.watch_cpu()
+
+    @asynccontextmanager
+    async def undisturbed(self) -> AsyncIterator[None]:
+        """Wait briefly for commands and file operations, and delay new ones. Raises `SandboxBusyError`."""
+        async with self._no_new_commands:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(BUSY_WAIT_SECONDS):
+                    while self._connections:
+                        self._has_disconnected.clear()
+                        await self._has_disconnected.wait()
+            if self._connections:
+                raise SandboxBusyError("a command or a file transfer is still running: wait for it")
+            yield
 
     def watch_cpu(self, at_least: float = 0.0, *, spent: float = 0.0) -> None:
         """Bound the CPU time until the next step, unless a command runs."""
@@ -280,6 +322,10 @@ class RunningInterpreter:
             finally:
                 self.watch_cpu(spent=0.0 if force else spent)
         return partial(self.node.sessions.snapshot_from_capture, capture, self.limits)
+
+    async def with_new_modules(self, snapshot: SavedSession) -> SavedSession | None:
+        """See `Sessions.with_new_modules`."""
+        return await self.node.sessions.with_new_modules(self.steps.process, snapshot)
 
     async def _capture_if_idle(self) -> object:
         self.steps.cpu_used = None  # the next snippet must not be charged for the snapshot

@@ -127,6 +127,12 @@ class Sessions(Protocol):
         It has the native modules that pip has installed in them. If there are none, it may be `program`.
         """
 
+    async def with_new_modules(self, process: ProcessHandle, saved: SavedSession, /) -> SavedSession | None:
+        """Add the native modules that pip has installed to the snapshot of a running process, which pays.
+
+        Return None if its interpreter lacks none. Raises `WetwareError` if they cannot be linked.
+        """
+
     async def capture_when_idle(
         self,
         process: Any,

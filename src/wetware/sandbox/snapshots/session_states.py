@@ -102,6 +102,17 @@ class SessionStates:
 
         return _SnapshotCapability(self._store, self._files_at_exit(process, files), check)
 
+    async def with_new_modules(
+        self, process: Process, state: wire.State, check: Callable[[], None]
+    ) -> State_Server | None:
+        """Serve `Executor.linkModules`."""
+        if not isinstance(given := local(state), _SnapshotCapability):
+            raise LocalError("the session's `State` capability must come from this node, without a leash")
+        linked = await self._store.with_new_modules(process, await given.wait_for_snapshot())
+        if linked is None:
+            return None
+        return _SnapshotCapability(self._store, self._charged(asyncio.sleep(0, linked)), check)
+
     async def _files_at_exit(self, process: Process, files: LocalFiles) -> LoadedSession:
         memory, budgets, loop = process.executor.memory, process.fiber.budgets, asyncio.get_running_loop()
         await process.monitor()  # until then, the process pays for them

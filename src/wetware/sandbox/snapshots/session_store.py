@@ -499,6 +499,23 @@ class SessionStore:
             return program
         return await self.link_saved_modules(saved, await self._loader.load(program), limits)
 
+    async def with_new_modules(self, process: ProcessHandle, saved: SavedSession) -> LoadedSession | None:
+        """See `Sessions.with_new_modules`."""
+        from wetware.host.subprocesses import paid_by  # slow to import
+        from wetware.wasm.isolation.code import charge_until_freed
+        from wetware.wasm.python.added_modules import with_new_modules
+
+        if not isinstance(saved, LoadedSession) or saved.state is None:
+            raise LocalError("the saved session has no interpreter: take a snapshot of a running one")
+        root = cast("Process", process)
+        link = partial(with_new_modules, self._loader, saved.state, root.fiber.limits)
+        state = await paid_by(root, self._loader.compiler.turns.run(link, is_session=True))
+        if state is None:
+            return None
+        source = cast("OwnedFile", state.program.runner.parts.source)
+        charge_until_freed(self._memory, source, os.fstat(source.descriptor).st_size)
+        return LoadedSession(state, saved.limits, step_limits=saved.step_limits)
+
     async def may_have_modules(self, saved: SavedSession) -> bool:
         """Return False if a session's files are known to have no installed packages."""
         return not isinstance(saved, LoadedSession) or bool(saved_package_names(saved.files))

@@ -32,7 +32,7 @@ from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.program import CoreModuleProgram
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Mapping, Sequence
+    from collections.abc import Callable, Hashable, Sequence
 
     from wetware.wasm.engine import Component
     from wetware.wasm.isolation.image_transfer import StartImage
@@ -338,14 +338,13 @@ class WorkerCodeCache:
                     seal_files, program.files.encoded
                 )
             runner = program.runner
-            codes: dict[Cid, Component | Module] = {runner.parts.code: runner.component}
-            codes |= {runner.parts.modules[name]: module for name, module in runner.modules.items()}
+            codes: list[tuple[Cid, Component | Module]] = [(runner.parts.code, runner.component)]
+            codes += [(runner.parts.modules[name], module) for name, module in runner.modules.items()]
             files = await self._open_cached_worker_code(codes, program.engine)
             worker = bool(files)
             if not files:
                 files = [
-                    await self._compiler.cached_native_code(cid, code, program.engine)
-                    for cid, code in codes.items()
+                    await self._compiler.cached_native_code(cid, code, program.engine) for cid, code in codes
                 ]
                 self._compile_in_background(runner)
             self._shell = self._shell or asyncio.create_task(self._shell_programs())
@@ -375,13 +374,13 @@ class WorkerCodeCache:
         raise LocalError("this kind of program does not support process isolation")
 
     async def _open_cached_worker_code(
-        self, codes: Mapping[Cid, Component | Module], engine: Engine
+        self, codes: Sequence[tuple[Cid, Component | Module]], engine: Engine
     ) -> list[IO[bytes]]:
         """Open the installed or cached worker code of each module. Return an empty list if any is missing."""
         from wetware.wasm.python.runner import packaged_worker_code
 
         files: list[IO[bytes]] = []
-        for cid, code in codes.items():
+        for cid, code in codes:
             core = isinstance(code, Module)
             path = packaged_worker_code(cid, core=core, interpreted=engine.interpreted)
             file = path.open("rb") if path else await self._compiler.open_cached_worker_code(cid, core=core)

@@ -58,9 +58,9 @@ __all__ = ["WorkerSandbox"]
 _MAX_TEXT_LENGTH: Final = 1000
 _USAGE_INTERVAL_NS: Final = 100_000_000
 _FIXED_CODE: Final = (
-    "this isolated sandbox cannot load code while it runs. A module that pip has just installed in "
-    "/usr/local or a virtual environment works from the next request on, unless a command or a thread is "
-    "still running, or another environment has another version of it"
+    "this isolated sandbox cannot load code while it runs. Its commands get a new module when no command or "
+    "thread is running: in the next request if it came from the package index, and otherwise after a pause. "
+    "In /usr/local, any snippet or `%restart` is enough. Two environments cannot have two versions of it"
 )
 
 

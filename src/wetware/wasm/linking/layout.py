@@ -11,6 +11,7 @@ Invariants:
    copy of a named tag could not catch what another one throws.
 4. A library for Emscripten sees only those symbols of the interpreter that `emscripten.py` allows. Any other
    function of the interpreter resolves to a stub that traps, so the library fails only if it calls it.
+5. Libraries that are linked later share the symbols and tags of the earlier ones, which do not move.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.emscripten import is_visible_to
+from wetware.wasm.linking.link_record import LinkRecord
 from wetware.wasm.linking.relocations import GOT_FUNCTION_MODULE, MEMORY_BASE, TABLE_BASE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
@@ -46,8 +48,8 @@ _CONSTANT_I32_TYPE: Final = bytes((I32, 0))
 _MEMORY_TYPE: Final = b"\0\1"
 """At least one page. If the memory could be empty, each bounds check would need a second branch."""
 _MAX_LISTED_SYMBOLS: Final = 8
-_MAX_END: Final = 256 << 20
-"""The maximum size of the memory in bytes, and of the table in slots, with all libraries."""
+_MAX_GROWTH: Final = 256 << 20
+"""The maximum number of bytes of memory, and of table slots, that a set of libraries adds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +62,8 @@ class Interpreter:
         places: The table slot of each function.
         memory: The offset at which the interpreter's memory ends.
         table: The index at which the interpreter's table ends.
+        record: The record of its earlier links.
+        libraries: The interfaces of the libraries of those links.
     """
 
     module: SharedLibrary
@@ -67,6 +71,8 @@ class Interpreter:
     places: Mapping[str, int]
     memory: int
     table: int
+    record: LinkRecord = field(default_factory=LinkRecord)
+    libraries: Sequence[SharedLibrary] = ()
 
 
 def is_library_needed(
@@ -88,9 +94,10 @@ def is_library_needed(
 class Layout:
     """The placement of a set of libraries in the interpreter's memory and table.
 
-    The first library is the support library.
-
     Attributes:
+        libraries: The libraries to place.
+        providers: The libraries in which symbols are looked up, in order; by default `libraries`. The others
+            are from earlier links.
         places: The values of all globals that libraries import, by name.
         functions: The functions that get their own table slot, each as (module, name).
         indirect: The functions that a library imports from itself, by import name.
@@ -101,6 +108,7 @@ class Layout:
 
     interpreter: Interpreter
     libraries: Sequence[SharedLibrary]
+    providers: Sequence[SharedLibrary] = ()
     places: dict[str, int] = field(default_factory=dict)
     functions: dict[tuple[str, str], int] = field(default_factory=dict)
     indirect: dict[str, tuple[SharedLibrary, str]] = field(default_factory=dict)
@@ -112,6 +120,8 @@ class Layout:
 
     def __post_init__(self) -> None:
         self.memory, self.table = self.interpreter.memory, self.interpreter.table
+        self.providers = self.providers or self.libraries
+        self.tags |= {name: bytes.fromhex(kind) for name, kind in self.interpreter.record.tags.items()}
         for library in self.libraries:
             for what, (size, alignment) in ((MEMORY_BASE, library.memory), (TABLE_BASE, library.table)):
                 end = self.memory if what == MEMORY_BASE else self.table
@@ -121,10 +131,11 @@ class Layout:
                     self.memory = place + size
                 else:
                     self.table = place + size
-            if max(self.memory, self.table) > _MAX_END:
+            growth = self.memory - self.interpreter.memory, self.table - self.interpreter.table
+            if max(growth) > _MAX_GROWTH:
                 raise library.unlinkable_error(
-                    f"the libraries need {self.memory} bytes and {self.table} table slots, but the limit is "
-                    f"{_MAX_END}; use fewer packages"
+                    f"the libraries need {growth[0]} bytes and {growth[1]} table slots, but the limit is "
+                    f"{_MAX_GROWTH}; use fewer packages"
                 )
         missing = {}
         for library in self.libraries:
@@ -139,6 +150,11 @@ class Layout:
                 f"the native module {library_name} needs {shown}, which the sandbox does not have: "
                 "look for another version of the package, or for one in pure Python"
             )
+
+    def base_of(self, library: str) -> int:
+        """Return the address of a provider's data."""
+        key = f"{library} {MEMORY_BASE}"
+        return self.places[key] if key in self.places else self.interpreter.record.bases[library]
 
     def dependencies(self, library: SharedLibrary) -> set[str]:
         """Return the names of the libraries whose functions or data a library uses."""
@@ -229,7 +245,7 @@ class Layout:
             return ADDRESSES_MODULE, key
         if name in self.interpreter.module.exports and is_visible_to(library, name):
             return INTERPRETER, name
-        for other in self.libraries:
+        for other in self.providers:
             if other.exports.get(name, (-1, 0))[0] == FUNCTION:
                 self._dependencies.setdefault(library.name, set()).add(other.name)
                 return other.name, name
@@ -259,7 +275,7 @@ class Layout:
         elif is_function and visible and name in self.interpreter.module.exports:
             source = INTERPRETER
         else:
-            for other in self.libraries:
+            for other in self.providers:
                 if other.exports.get(name, (-1, 0))[0] == kind:
                     self._dependencies.setdefault(library.name, set()).add(other.name)
                     source = other.name
@@ -270,6 +286,6 @@ class Layout:
         if is_function:
             self.places[key] = self._table_slot(source, name)
         else:
-            provider = next(each for each in self.libraries if each.name == source)
-            self.places[key] = self.places[f"{source} {MEMORY_BASE}"] + provider.exported_data_offset(name)
+            provider = next(each for each in self.providers if each.name == source)
+            self.places[key] = self.base_of(source) + provider.exported_data_offset(name)
         return ADDRESSES_MODULE, key

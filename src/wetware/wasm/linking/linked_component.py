@@ -4,6 +4,8 @@
     (core module $library …)
     (core instance $library (instantiate $library (with "interpreter" …) (with "places" …) …))
 
+The result has a new `LinkRecord`, so that further modules can be appended in the same way.
+
 Source: the component model's binary format (github.com/WebAssembly/component-model, `design/mvp/Binary.md`).
 """
 
@@ -23,7 +25,8 @@ from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.emscripten import SAME, redirect_to_translations
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_library_needed
-from wetware.wasm.linking.setup import build_address_exports_module, initializer_module
+from wetware.wasm.linking.link_record import LinkRecord
+from wetware.wasm.linking.setup import EARLIER, build_address_exports_module, initializer_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import export_start_without_zeroing
@@ -32,9 +35,18 @@ from wetware.wasm.loading.binary import Buffer, byte_view, leb, name_bytes
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["LinkedInterpreter", "link", "linker_digest", "main_module", "prepared_files"]
+__all__ = [
+    "LinkedInterpreter",
+    "interpreter_of",
+    "link",
+    "linker_digest",
+    "main_module",
+    "prepared_files",
+    "prepared_library",
+]
 
 _INSTANCE_SORT: Final = 0x12
+_INITIALIZER: Final = "initializer"
 _SUPPORT: Final = "support"
 _OPTIONAL: Final = ("libcxx", "emscripten")
 """The support libraries (`native/support.py`) that are linked only if they are needed."""
@@ -67,6 +79,24 @@ def main_module(component: Buffer) -> tuple[int, bytes]:
     return index, bytes(component[place.start : place.end])
 
 
+def interpreter_of(component: Buffer, memory: int) -> Interpreter:
+    """Describe an interpreter whose memory ends at `memory`. Raises like `LinkRecord.read`."""
+    record, spaces = LinkRecord.read(component), IndexSpaces(component)
+
+    def interface(name: str) -> SharedLibrary:
+        index = spaces.core_instances[record.instances[name]].module
+        if index is None or (place := spaces.modules[index]) is None:
+            raise LookupError(name)
+        return SharedLibrary.read(name, component[place.start : place.end], interface=True)
+
+    if record.instances:  # a library may be larger than the interpreter
+        main = interface(INTERPRETER)
+    else:
+        main = SharedLibrary.read(INTERPRETER, main_module(component)[1], interface=True)
+    earlier = [interface(name) for name in record.bases]
+    return Interpreter(main, record.addresses, record.places, memory, record.table, record, earlier)
+
+
 def _support_library(name: str) -> bytes:
     return Path(__file__).with_name(f"{name}.library").read_bytes()
 
@@ -97,6 +127,11 @@ def _prepare_library(name: str, content: bytes, folders: Sequence[Path] = ()) ->
     return library
 
 
+def prepared_library(name: str, content: bytes, folders: Sequence[Path]) -> bytes:
+    """Rewrite one library in advance, for the argument `rewritten` of `link`. Raises its errors."""
+    return _prepare_library(name, content, folders).dump()
+
+
 def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
     """Rewrite libraries and the support libraries in advance. Return the files that `link` looks for.
 
@@ -109,19 +144,24 @@ def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
     }
 
 
-def _prepare_libraries(
-    interpreter: Interpreter, contents: Mapping[str, bytes], folders: Sequence[Path]
-) -> list[SharedLibrary]:
-    """Return the required support libraries, followed by the libraries in `contents`."""
-    libraries = [_prepare_library(_SUPPORT, _support_library(_SUPPORT), folders)]
-    libraries += (_prepare_library(name, content, folders) for name, content in contents.items())
+def _lay_out(interpreter: Interpreter, libraries: list[SharedLibrary], folders: Sequence[Path]) -> Layout:
+    """Place libraries, and the support libraries that they need and the interpreter lacks."""
+    earlier = {each.name: each for each in interpreter.libraries}
+    supports = [earlier.get(_SUPPORT) or _prepare_library(_SUPPORT, _support_library(_SUPPORT), folders)]
     for library in libraries:
         redirect_to_translations(library)
     for name in _OPTIONAL:
         content = _support_library(name)
-        if is_library_needed(SharedLibrary.read(name, content, interface=True), interpreter, libraries):
-            libraries.insert(1, _prepare_library(name, content, folders))
-    return libraries
+        if name in earlier:
+            supports.insert(1, earlier[name])
+        elif is_library_needed(
+            SharedLibrary.read(name, content, interface=True), interpreter, [*supports, *libraries]
+        ):
+            supports.insert(1, _prepare_library(name, content, folders))
+    providers = {each.name: each for each in (*supports, *libraries)}  # each hides an earlier one of its name
+    others = [each for name, each in earlier.items() if name not in providers]
+    new = [*(each for each in supports if each.name not in earlier), *libraries]
+    return Layout(interpreter, new, [*providers.values(), *others])
 
 
 def link(
@@ -129,32 +169,47 @@ def link(
     interpreter: Interpreter,
     libraries: Mapping[str, bytes],
     prepared: Sequence[Path] = (),
+    *,
+    rewritten: Mapping[str, bytes] | None = None,
 ) -> LinkedInterpreter:
     """Link libraries to an interpreter, together with the support libraries.
 
     Args:
         component: The interpreter's component.
-        interpreter: The interface of its core module.
+        interpreter: The interfaces of its core module, and of the libraries that it already has.
         libraries: The libraries by name. A library's name is also the path that is passed to `dlopen`.
         prepared: Trusted folders with results of `prepared_files`. They only save time.
+        rewritten: The result of `prepared_library` for each library. It only saves time too.
 
     Raises:
         UnlinkableError: A library has an unsupported structure, or an unresolved symbol.
         LocalError: A library is corrupt.
     """
     data = byte_view(component)
-    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, prepared))
+    parsed = [
+        SharedLibrary.load(name, rewritten[name]) if rewritten else _prepare_library(name, content, prepared)
+        for name, content in libraries.items()
+    ]
+    layout = _lay_out(interpreter, parsed, prepared)
     aliases = {name: exact_library_name(name, content) for name, content in libraries.items()}
-    opening, behind, table = initializer_module(layout, aliases)
+    initializer = initializer_module(layout, aliases)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:
-        start = layout.places[f"{library.name} __memory_base"] - interpreter.memory
+        start = layout.base_of(library.name) - interpreter.memory
         for place, content in library.data:
             memory[start + place : start + place + len(content)] = content
     appender = _ComponentAppender(data)
-    instances = {INTERPRETER: appender.instance_of_module(main_module(data)[0])}
-    instances[ADDRESSES_MODULE] = appender.add(
-        build_address_exports_module(layout, table - interpreter.table), instances
+    earlier = interpreter.record.instances or {INTERPRETER: appender.instance_of_module(main_module(data)[0])}
+    placed = {each.name for each in layout.libraries}
+    instances = {name: instance for name, instance in earlier.items() if name not in placed}
+
+    def add_successor(name: str, module: bytes) -> None:
+        instances[name] = appender.add(
+            module, instances | ({EARLIER: earlier[name]} if name in earlier else {})
+        )
+
+    add_successor(
+        ADDRESSES_MODULE, build_address_exports_module(layout, initializer.table - interpreter.table)
     )
     waiting = list(layout.libraries)
     while waiting:
@@ -165,8 +220,20 @@ def link(
             given = {each.module: instances[each.module] for each in library.imports}
             instances[library.name] = appender.add(library.encode_without_data(), given)
             waiting.remove(library)
-    appender.add(opening, instances)
-    return LinkedInterpreter(b"".join([data, *appender.added]), bytes(memory) + behind, table)
+    add_successor(_INITIALIZER, initializer.module)
+    # Later libraries must get the same pointer to each of the interpreter's functions.
+    slots = {name: slot for (source, name), slot in layout.functions.items() if source == INTERPRETER}
+    record = LinkRecord(
+        addresses=dict(interpreter.addresses),
+        places={**interpreter.places, **slots},
+        table=initializer.table,
+        instances=instances,
+        bases={each.name: layout.base_of(each.name) for each in layout.providers},
+        tags={name: kind.hex() for name, kind in layout.tags.items()},
+        openable=initializer.openable,
+    )
+    extended = b"".join([data, *appender.added, record.encode()])
+    return LinkedInterpreter(extended, bytes(memory) + initializer.data, initializer.table)
 
 
 class _ComponentAppender:

@@ -5,19 +5,22 @@ One provides the libraries' addresses, and the other registers the libraries wit
 A library is initialized when the first of its modules is opened: its relocations are applied, and its
 constructors run. The flag that records this is in linear memory, so that snapshots include it.
 
+If the interpreter already has libraries, each of the two modules also exports what its predecessor did.
+
 Source: `crates/wit-component/dl` of bytecodealliance/wasm-tools, whose `dlopen` the interpreter uses.
 """
 
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATION_EXPORT
 from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, split_function_type
 from wetware.wasm.linking.start_function import START_EXPORT
+from wetware.wasm.loading.types import PAGE_SIZE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -25,8 +28,12 @@ if TYPE_CHECKING:
     from wetware.wasm.linking.layout import Layout
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["build_address_exports_module", "initializer_module"]
+__all__ = ["EARLIER", "Initializer", "build_address_exports_module", "initializer_module"]
 
+EARLIER: Final = "earlier"
+"""The name under which each of the two modules imports from its predecessor."""
+_MARK: Final = int.from_bytes(b"ww:links", "little")
+"""The last bytes of the libraries' data."""
 _MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
 _CONSTRUCTOR_EXPORTS: Final = ("_initialize", "__wasm_call_ctors")
@@ -44,8 +51,11 @@ def build_address_exports_module(layout: Layout, more: int) -> bytes:
     table. It defines the exception tags, and stubs for undefined weak functions and refused functions. A
     stub's name appears in the backtrace, where `wasm/traps.py` finds it.
     """
-    exports = [f"(global (export {_wat_string(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
-    exports += (f"(tag (export {_wat_string(n)}) {_signature_wat(kind)})" for n, kind in layout.tags.items())
+    exports = []
+    for name, kind in layout.tags.items():  # the earlier ones come first, as imports must
+        origin = f'(import "{EARLIER}" {_wat_string(name)})' if name in layout.interpreter.record.tags else ""
+        exports.append(f"(tag (export {_wat_string(name)}) {origin} {_signature_wat(kind)})")
+    exports += (f"(global (export {_wat_string(n)}) i32 (i32.const {v}))" for n, v in layout.places.items())
     exports += (
         f"(func (@name {_wat_string(f'ww:absent:{symbol}')}) (export {_wat_string(n)}) "
         f"{_signature_wat(kind)} unreachable)"
@@ -82,16 +92,19 @@ class _InitializerModuleBuilder:
         self.imports: list[str] = []
         self.functions: list[str] = []
         self.opened: list[str] = []
+        self._numbers = {each.name: number for number, each in enumerate(layout.providers)}
+        for name in sorted(self._numbers.keys() - {each.name for each in layout.libraries}):
+            self._add_import(EARLIER, name, f"ready{self._numbers[name]}")
 
     def _add_import(self, module: str, name: str, label: str, signature: str = "") -> str:
         self.imports.append(f"(import {_wat_string(module)} {_wat_string(name)} (func ${label} {signature}))")
         return f"(call ${label})"
 
-    def add_library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
+    def add_library(self, position: int, library: SharedLibrary) -> dict[str, int]:
         """Add a library. Return the name and table slot of the init function of each Python module in it."""
-        names = [each.name for each in self.layout.libraries]
-        flag = f"(i32.const {self.flags + number})"
-        steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.dependencies(library))]
+        number = self._numbers[library.name]
+        flag = f"(i32.const {self.flags + position})"
+        steps = [f"(call $ready{self._numbers[each]})" for each in sorted(self.layout.dependencies(library))]
         steps += [
             self._add_import(library.name, name, f"{name}{number}")
             for name in (RELOCATION_EXPORT, *_CONSTRUCTOR_EXPORTS)
@@ -99,13 +112,13 @@ class _InitializerModuleBuilder:
         ]
         once = f"(i32.store8 {flag} (i32.const 1)) {' '.join(steps)}"
         self.functions.append(f"(func $ready{number} (if (i32.eqz (i32.load8_u {flag})) (then {once})))")
-        found = []
+        found = {}
         for name, (kind, _) in sorted(library.exports.items()):
             if kind == FUNCTION and name.startswith(_MODULE_INIT_PREFIXES):
                 label = f"open{len(self.opened)}"
                 call = self._add_import(library.name, name, f"of_{label}", "(result i32)")
                 self.functions.append(f"(func ${label} (result i32) (call $ready{number}) {call})")
-                found.append((name, self.first + len(self.opened)))
+                found[name] = self.first + len(self.opened)
                 self.opened.append(f"${label}")
         return found
 
@@ -114,11 +127,11 @@ class _InitializerModuleBuilder:
             return self.layout.absent[name][1]
         source = self.layout.interpreter.module
         if module != INTERPRETER:
-            source = next(each for each in self.layout.libraries if each.name == module)
+            source = next(each for each in self.layout.providers if each.name == module)
         return source.type_of(source.exports[name][1])
 
-    def to_wat(self, libraries: int) -> str:
-        """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
+    def to_wat(self, libraries: int, mark: int) -> str:
+        """Return the module's text, given the addresses of the list that `dlopen` reads, and of `_MARK`."""
         begins = [
             self._add_import(library.name, START_EXPORT, f"begin{number}")
             for number, library in enumerate(self.layout.libraries)
@@ -130,17 +143,39 @@ class _InitializerModuleBuilder:
             self._add_import(module, name, f"pointed{number}", signature)
             elements.append(f"(elem (i32.const {place}) func $pointed{number})")
         set_ = self._add_import(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")
-        start = f"(func $start {' '.join(begins)} {set_[:-1]} (i32.const {libraries}))) (start $start)"
+        # A session's commands start from its first image, which lacks the libraries that it has added.
+        is_outside = f"(i32.le_u (memory.size) (i32.const {(mark + 7) // PAGE_SIZE}))"
+        is_absent = f"(i64.ne (i64.load (i32.const {mark})) (i64.const {_MARK}))"
+        steps = [
+            f"(br_if 0 {is_outside}) (br_if 0 {is_absent})",
+            *begins,
+            f"{set_[:-1]} (i32.const {libraries}))",
+        ]
+        start = f"(func $start {' '.join(steps)}) (start $start)"
+        exports = [f"(export {_wat_string(name)} (func $ready{n}))" for name, n in self._numbers.items()]
         memory = f'(import "{INTERPRETER}" "memory" (memory 0))'
-        fields = [memory, _TABLE_IMPORT_WAT, *self.imports, *self.functions, start, *elements]
+        fields = [memory, _TABLE_IMPORT_WAT, *self.imports, *self.functions, start, *elements, *exports]
         return f"(module {' '.join(fields)})"
 
 
-def initializer_module(layout: Layout, aliases: Mapping[str, str]) -> tuple[bytes, bytes, int]:
-    """Build the module that initializes libraries when they are opened, by their names or their `aliases`.
+class Initializer(NamedTuple):
+    """The module that initializes libraries.
 
-    Returns the module, the data to place after the libraries' data, and the new table size.
+    Attributes:
+        module: Its binary form.
+        data: The bytes to place after the libraries' data.
+        table: The new size of the table.
+        openable: See `LinkRecord`.
     """
+
+    module: bytes
+    data: bytes
+    table: int
+    openable: dict[str, dict[str, int]]
+
+
+def initializer_module(layout: Layout, aliases: Mapping[str, str]) -> Initializer:
+    """Build the module that initializes libraries when they are opened, by their names or their `aliases`."""
     opening = _InitializerModuleBuilder(layout)
     start = layout.memory
     content = bytearray(-(-len(layout.libraries) // 4) * 4)  # the flags
@@ -154,14 +189,15 @@ def initializer_module(layout: Layout, aliases: Mapping[str, str]) -> tuple[byte
         """Encode a table of (name, data) entries, sorted by name. Each entry starts with its name."""
         return b"".join(struct.pack("<2I", len(name), put(name)) + rest for name, rest in sorted(names))
 
-    libraries: list[tuple[bytes, bytes]] = []
-    for number, library in enumerate(layout.libraries):
-        symbols = [
-            (name.encode(), struct.pack("<I", place)) for name, place in opening.add_library(number, library)
-        ]
-        entry = struct.pack("<2I", len(symbols), put(named(symbols)))
-        libraries += (
-            (name.encode(), entry) for name in {library.name, aliases.get(library.name, library.name)}
-        )
+    openable = dict(layout.interpreter.record.openable)
+    for position, library in enumerate(layout.libraries):
+        slots = opening.add_library(position, library)
+        for name in (library.name, aliases.get(library.name, library.name)):
+            openable.setdefault(name, slots)  # a granted package's files keep their own module
+    libraries = []
+    for name, slots in openable.items():
+        symbols = ((symbol.encode(), struct.pack("<I", slot)) for symbol, slot in slots.items())
+        libraries.append((name.encode(), struct.pack("<2I", len(slots), put(named(symbols)))))
     all_ = put(struct.pack("<2I", len(libraries), put(named(libraries))))
-    return wat_to_wasm(opening.to_wat(all_).encode()), bytes(content), opening.first + len(opening.opened)
+    module = wat_to_wasm(opening.to_wat(all_, put(struct.pack("<Q", _MARK))).encode())
+    return Initializer(module, bytes(content), opening.first + len(opening.opened), openable)

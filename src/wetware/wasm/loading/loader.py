@@ -329,18 +329,22 @@ class Loader:
         files = self._files.get(cid)
         return None if files is None else self._create_python_program(cid, size, files, runner)
 
-    async def link_installed(self, program: PythonProgram, modules: Mapping[str, bytes]) -> PythonProgram:
+    async def link_installed(
+        self, program: PythonProgram, modules: Mapping[str, bytes], memory: int
+    ) -> PythonProgram:
         """Return a program with the same files, whose interpreter also has the native modules of a sandbox.
 
         They replace the program's own of the same names, as an installed package replaces a granted one.
+        `memory` is the sandbox's limit, within which the result can start.
 
         Raises `LocalError` or `LimitError`.
         """
-        from wetware.wasm.python.linked_interpreter import find_native_modules
+        from wetware.wasm.python.linked_interpreter import check_static_data, find_native_modules
         from wetware.wasm.python.resumed import ResumedProgram
         from wetware.wasm.python.unpacking import unpack
 
         async def link() -> Runner:
+            await check_static_data(self.compiler, modules, memory)
             own: dict[str, bytes] = {}
             if any(name.endswith(b".so") for name, _ in program.files.encoded):
                 saved = program.state.source if isinstance(program, ResumedProgram) else None
@@ -350,6 +354,12 @@ class Loader:
 
         # A session's turn is limited by CPU time, so that a busy node does not refuse a package.
         runner = await self.compiler.turns.run(link, sum(map(len, modules.values())), is_session=True)
+        linked = self.with_runner(program, runner)
+        linked.budget(memory)  # it raises if their tables do not fit
+        return linked
+
+    def with_runner(self, program: PythonProgram, runner: Runner) -> PythonProgram:
+        """Return a program with the same files, on an interpreter with a sandbox's native modules."""
         # It gets its own cache of bytecode, because the modules' code runs in the process that fills that.
         return self._create_python_program(program.cid, program.size, program.files, runner)
 

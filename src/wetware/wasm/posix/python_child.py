@@ -151,7 +151,8 @@ class _ChildProgram(PythonProgram):
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:
         budget, linear = self.budget(memory), super().initial_memory_charge(memory)[1]
-        total = linear + budget.tables_at_most + budget.instances
+        static_data = max(0, self.runner.parts.image.size - self._root.runner.parts.image.size)
+        total = linear + static_data + budget.tables_at_most + budget.instances
         return total + prepaid_bytes(self.instance_bytes, self.engine.pulley_stack_bytes), linear
 
     def traceback_name(self, _fiber: Caller) -> str:

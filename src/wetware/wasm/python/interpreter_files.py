@@ -25,9 +25,8 @@ from wetware.wasm.component.image import split_data_segments
 from wetware.wasm.component.numbered_handles import rewrite_handles_as_numbers
 from wetware.wasm.component.pthreads import GilLayout
 from wetware.wasm.component.reader import read_component
-from wetware.wasm.linking.layout import Interpreter
-from wetware.wasm.linking.linked_component import link, main_module
-from wetware.wasm.linking.shared_library import SharedLibrary
+from wetware.wasm.linking.link_record import LinkRecord
+from wetware.wasm.linking.linked_component import interpreter_of, link
 from wetware.wasm.linking.units import CompilationUnits, split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import LinkAddresses
@@ -57,10 +56,11 @@ __all__ = [
     "InterpreterParts",
     "prepare_linking",
     "read_interpreter_files",
+    "with_larger_table",
     "write_interpreter_files",
 ]
 
-SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
+SUFFIXES: Final = (".wasm", ".image", ".json")
 """The suffixes of an interpreter's files."""
 _MAX_MANIFEST_BYTES: Final = 4 << 20
 
@@ -111,9 +111,8 @@ def write_interpreter_files(
         write_atomically(path.with_suffix(suffix), data)
 
     write(".image", content)
-    symbols = {"addresses": shared.addresses, "places": shared.places}
-    write(".symbols", json.dumps(symbols).encode())
     info = read_component(source)
+    source += LinkRecord(shared.addresses, shared.places, max(each.minimum for each in info.tables)).encode()
     return _write_metadata(write, source, info.memories, info.tables, landmarks)
 
 
@@ -151,7 +150,7 @@ def prepare_linking(path: Path, base: Path, libraries: Mapping[str, bytes]) -> p
     parts = read_interpreter_files(base)
     if parts is None:
         raise FileNotFoundError(base)
-    old = {each: OwnedFile(base.with_suffix(each)) for each in (".wasm", ".image", ".symbols")}
+    old = {each: OwnedFile(base.with_suffix(each)) for each in (".wasm", ".image")}
     new = {
         each: OwnedFile(os.open(path.with_suffix(each), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
         for each in (".wasm", ".image", ".json")
@@ -171,13 +170,9 @@ def _link(
         with os.fdopen(new[suffix].descriptor, "wb", closefd=False) as file:
             file.write(data)
 
-    source, symbols = old[".wasm"].read(), json.loads(old[".symbols"].read())
+    source = old[".wasm"].read()
     content = bytearray(old[".image"].read())
-    interface = SharedLibrary.read("interpreter", main_module(source)[1], interface=True)
-    largest = max(tables, key=lambda table: table.minimum)
-    interpreter = Interpreter(
-        *(interface, symbols["addresses"], symbols["places"], len(content), largest.minimum)
-    )
+    interpreter = interpreter_of(source, len(content))
     linked = link(
         source, interpreter, libraries, data_package.installed_folders(data_package.PREPARED_LIBRARIES_FOLDER)
     )
@@ -185,10 +180,14 @@ def _link(
     content.extend(bytes(-len(content) % PAGE_SIZE))
     write(".image", content)
     memories = [MemoryType(len(content) // PAGE_SIZE, None), *memories[1:]]
-    tables = [
-        TableType("funcref", linked.table, table.maximum) if table is largest else table for table in tables
-    ]
+    tables = with_larger_table(tables, linked.table)
     return _write_metadata(write, linked.component, memories, tables, landmarks.with_native_modules(content))
+
+
+def with_larger_table(tables: list[TableType], size: int) -> list[TableType]:
+    """Return an interpreter's tables, after libraries have extended the largest one to `size` slots."""
+    largest = max(tables, key=lambda table: table.minimum)
+    return [TableType("funcref", size, table.maximum) if table is largest else table for table in tables]
 
 
 def _parse_limits(low: object, high: object) -> tuple[int, int | None]:

@@ -28,8 +28,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
     from wetware.wasm.engine import Engine
+    from wetware.wasm.linking.units import CompilationUnits
+    from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.memory.dirty_pages import OwnedFile
+    from wetware.wasm.python.loaded_interpreter import InterpreterParts
     from wetware.wasm.python.runner import Runner
 
 __all__ = ["Interpreters"]
@@ -147,6 +150,10 @@ class Interpreters:
                 self._snapshot_interpreters.popitem(last=False)
         self._snapshot_interpreters.move_to_end(name)
         return known
+
+    async def from_units(self, cid: Cid, parts: InterpreterParts, units: CompilationUnits) -> Runner:
+        """Return the interpreter of a single session, which is not kept. Raises like `Compiler.compile`."""
+        return await runner.load_or_compile(*self._checked, cid, parts, units)
 
     async def close(self) -> None:
         """Cancel pending builds, and close the compilers."""

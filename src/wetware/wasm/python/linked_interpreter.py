@@ -23,8 +23,10 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
-from wetware.errors import LocalError
+from wetware.base.units import format_size
+from wetware.errors import LimitError, LocalError
 from wetware.wasm.linking.linked_component import linker_digest
+from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import runner
@@ -39,7 +41,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["find_native_modules", "linked_bytes", "load_or_link", "prune"]
+__all__ = ["check_static_data", "find_native_modules", "linked_bytes", "load_or_link", "prune"]
 
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
@@ -48,6 +50,8 @@ _ORDINARY_CODE_BYTES: Final = 64 << 20  # the interpreter's own code takes 46 MB
 _ORDINARY_CODE_GROWTH: Final = 8  # with bounds checks, code grows up to 7 times
 _BYTES_PER_MODULE: Final = 64 << 10
 """The charge for a loaded native module, which holds a descriptor and memory maps however small it is."""
+_STATIC_DATA_DIVISOR: Final = 4
+"""The static data of installed modules may take this part of a memory limit. Each process has a copy."""
 
 
 def find_native_modules(files: Mapping[str, bytes]) -> dict[str, bytes]:
@@ -68,6 +72,25 @@ def linked_bytes(interpreter: Runner, library_bytes: int) -> int:
     return extra_code + static_data + len(interpreter.modules) * _BYTES_PER_MODULE
 
 
+async def check_static_data(compiler: Compiler, modules: Mapping[str, bytes], memory: int) -> None:
+    """Raise `LimitError` if installed modules have too much static data for the memory limit `memory`."""
+    cid = await asyncio.to_thread(_cid_of_libraries, b"", modules)
+    size = await compiler.call(partial(_static_data_bytes, modules), cache_as=cid)
+    if size > (allowed := memory // _STATIC_DATA_DIVISOR):
+        raise LimitError(
+            f"their native modules have {format_size(size)} of static data, and a memory limit of "
+            f"{format_size(memory)} allows {format_size(allowed)}: uninstall some, or raise that limit",
+            limit="memory",
+            used=size,
+            allowed=allowed,
+        )
+
+
+def _static_data_bytes(modules: Mapping[str, bytes]) -> int:
+    """Return an upper bound that includes the gaps for alignment."""
+    return sum(sum(SharedLibrary.read(name, content).memory) for name, content in modules.items())
+
+
 async def load_or_link(
     compiler: Compiler, linkage: ComponentLinkage, libraries: Mapping[str, bytes]
 ) -> Runner:
@@ -76,7 +99,7 @@ async def load_or_link(
     Raises the errors of `runner.load_or_build`, and `UnlinkableError` if a module cannot be linked.
     """
     base = await runner.component_path(compiler, linkage)
-    cid = await asyncio.to_thread(_linked_interpreter_cid, base, libraries)
+    cid = await asyncio.to_thread(_cid_of_libraries, base.stem.encode(), libraries)
     kept = runner.cache_path("linked", cid)
     try:
         return await runner.load_or_create(
@@ -94,10 +117,10 @@ def _tidy_cache(used: Path) -> None:
     prune(used.parent, used, ".json", MAX_CACHED_INTERPRETERS)
 
 
-def _linked_interpreter_cid(base: Path, libraries: Mapping[str, bytes]) -> Cid:
+def _cid_of_libraries(base: bytes, libraries: Mapping[str, bytes]) -> Cid:
     hasher = blake3()
     for part in (
-        base.stem.encode(),
+        base,
         linker_digest(),
         *(part for name in sorted(libraries) for part in (name.encode(), libraries[name])),
     ):

@@ -82,6 +82,10 @@ class AccountSpawner(Spawner):
             return program
         return ProgramForFiles(program, cast("State", state_of(self._store, saved)))
 
+    async def with_new_modules(self, _handle: object, saved: SavedSession) -> SavedSession | None:
+        """See `Sessions`."""
+        return await self._store.with_new_modules(self.process, saved)
+
     async def package_program(self, requirements: list[str], imports: bytes) -> tuple[Path, bool] | None:
         """See `Spawner`. Without this, packages would go into the cache of the node's user."""
         return await self._session.package_program(requirements, imports)

@@ -1,0 +1,377 @@
+"""A snippet imports a newly installed native module, and keeps its variables."""
+
+import asyncio
+import secrets
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
+from session_parts import steps_of
+from tenant_cluster import TENANT, tenant_cluster
+from test_installed_modules import (  # noqa: F401 - fixtures
+    CONFINED,
+    LIBRARY,
+    MODES,
+    SITE,
+    TAG,
+    USE,
+    module,
+    python,
+    shapes,
+    unpack,
+)
+from test_installing import index  # noqa: F401 - a fixture
+from tiny_wheels import make_wheel
+
+from wetware.agents.async_session import AsyncSession
+from wetware.errors import BrokenError, LimitError
+from wetware.process.reasons import Limit
+from wetware.sandbox.session.step_parts import MAX_LINKS_PER_STEP
+from wetware.sandbox.snapshots.session_store import SessionStore
+from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.python import added_modules, data_package
+
+# ruff: noqa: F811 - fixtures
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+
+REMEMBER = "numbers = (n for n in range(99)); next(numbers)"  # it cannot be pickled
+BOTH = f"{USE}; next(numbers)"
+THROWING = "_throwing.cpython-314-wasm32-wasi.so"
+LONG = {"step_limits": {"deadline": 900}}
+
+
+async def unpack_library(session, name, content):
+    folder = f"{SITE}/{name.partition('.')[0].replace('/', '_')}-1.dist-info"
+    await session.files.write(f"{SITE}/{name}", content)
+    await session.files.write(f"{folder}/WHEEL", f"Tag: {TAG}\n")
+    await session.files.write(f"{folder}/RECORD", f"{name},,\n")
+
+
+async def check_both(session, number=1):
+    result = await session.run(BOTH)
+    assert (result.stdout, result.stderr, result.value) == ("42\n", "", number)
+
+
+def library(fields="", static_bytes=16):
+    return wat_to_wasm(f"(module (@dylink.0 (mem-info (memory {static_bytes} 2))) {fields})".encode())
+
+
+@pytest.fixture
+def links(monkeypatch):
+    """The processes whose snapshots were given to the linker."""
+    calls, original = [], SessionStore.with_new_modules
+
+    async def counted(store, process, saved):
+        calls.append(process)
+        return await original(store, process, saved)
+
+    monkeypatch.setattr(SessionStore, "with_new_modules", counted)
+    return calls
+
+
+@pytest.mark.parametrize("isolation", ["shared", "account", "process"])
+@pytest.mark.usefixtures("shapes")
+async def test_snippet_after_an_installation_has_the_module_its_variables_and_open_files(node, isolation):
+    async with node.interpreter(installable=["shapes"], isolation=isolation, **LONG) as session:
+        await session.run(f"{REMEMBER}; log = open('log', 'w'); log.write('a')")
+        assert (await session.commands.run(["python", "-m", "pip", "install", "shapes"])).ok
+        await check_both(session)
+        threaded = "import threading as t; (it := t.Thread(target=lambda: print(shapes.area(2, 3)))).start()"
+        result = await session.run(f"{threaded}; it.join(); log.write('b'); log.close(); open('log').read()")
+        assert (result.stdout, result.value, session.losses) == ("6\n", "ab", ())
+
+
+@pytest.mark.parametrize(
+    ("line", "options"),
+    [
+        ("%pip install shapes", {"isolation": "process"}),
+        ("import sys\n!{sys.executable} -m pip \\\n  install shapes", {"typed": True}),
+        ("!pip install shapes", {"limits": {"subprocesses": 0}}),
+    ],
+    ids=["magic", "typed", "built-in pip"],
+)
+@pytest.mark.usefixtures("shapes")
+async def test_cell_imports_what_its_earlier_line_has_installed(node, line, options):
+    cell = f"open('first', 'w').close(); print(given)\n{line}\nopen('second', 'w').close()\n{BOTH}"
+    async with node.interpreter(installable=["shapes"], **options, **LONG) as session:
+        await session.run(REMEMBER)
+        streamed = []
+        result = await session.run(cell, values={"given": "tea"}, on_output=streamed.append)
+        assert (result.value, result.stderr) == (1, "")
+        assert result.stdout.startswith("tea\n")
+        assert result.stdout.endswith("Successfully installed shapes-1.0\n42\n")
+        assert "".join(streamed) == result.stdout
+        assert {"first", "second"} <= result.files.keys()
+
+
+@pytest.mark.usefixtures("shapes")
+async def test_parts_of_a_cell_share_its_line_numbers_syntax_check_and_limits(node):
+    async with node.interpreter(installable=["shapes"], limits={"output": 5000}, **LONG) as session:
+        invalid = await session.run("ran = 1\n%pip install shapes\n)")
+        assert (invalid.error.name, (await session.run("'ran' in globals()")).value) == ("SyntaxError", False)
+        failed = await session.run("def f(): return 1 / 0\n%pip install -q shapes\nimport shapes\nf()")
+        assert ", line 4, in <module>\n    f()" in failed.stderr
+        assert "def f(): return 1 / 0" in failed.stderr
+        # Each of these has new metadata, so it pauses after its first line.
+        change = f"open('{SITE}/{{0}}.dist-info/RECORD', 'w').write('{{0}}.so,,')\n%pip list -q".format
+        for name in "a", "b":
+            await session.files.write(f"{SITE}/{name}.dist-info/WHEEL", TAG)
+        loud = await session.run(f"print('x' * 3000); {change('a')}\nprint('y' * 3000)")
+        assert (loud.reason.which, len(loud.stdout + loud.stderr)) == ("output", 5000)
+        await session.files.write(f"{SITE}/c.dist-info/WHEEL", TAG)
+        slow = f"import time; time.sleep(5); {change('c')}\ntime.sleep(5)"
+        assert (await session.run(slow, timeout=9)).reason == Limit("deadline", 9, 9)
+
+
+@MODES
+async def test_later_modules_share_the_runtime_of_preloaded_and_earlier_ones(
+    node, module, python_extension, tmp_path, isolation
+):
+    granted = {"first/__init__.py": "", "first/_area.cpython-314-wasm32-wasi.so": module}
+    make_wheel(tmp_path, "first", files=granted, tag=TAG)
+    options = {"packages": ["first", tmp_path], "imports": ["first._area"], "isolation": isolation, **LONG}
+    async with node.interpreter(**options) as session:
+        await session.run(f"{REMEMBER}; from first._area import area; import venv; venv.create('/v')")
+        await unpack_library(session, f"plain/{THROWING}", python_extension("_throwing").read_bytes())
+        assert (await session.run("from plain._throwing import caught; caught('own')")).value == "own error"
+        await unpack_library(session, THROWING, python_extension("_throwing", "-DSTREAMS").read_bytes())
+        await unpack(session, module)
+        await check_both(session)
+        uses = (
+            "import _throwing as t; [area(2, 3), caught('library'), *map(t.caught, ['library', 'streams'])]"
+        )
+        thrown = "logic: stoi: no conversion"
+        assert (await session.run(uses)).value == [6, thrown, thrown, "1.5 ff"]
+        modules = steps_of(session).process.fiber.program.runner.parts.modules
+        assert len(set(modules.values())) == len(modules)  # there is one copy of the support library
+        # This command has no installed modules, and starts from the image that lacks them.
+        source = "from first._area import area; print(area(2, 4))"
+        assert await python(session, source, "/v/bin/python") == "8\n"
+
+
+@pytest.mark.nightly
+@pytest.mark.usefixtures("shapes")
+async def test_session_with_preloaded_pandas_keeps_its_tables(node):
+    if not data_package.installed_folders(data_package.PREPARED_LIBRARIES_FOLDER):
+        pytest.skip("the extra `data` is not installed")
+    options = {"packages": ["pandas"], "imports": ["pandas"], "installable": ["shapes"], **LONG}
+    async with node.interpreter(**options) as session:
+        await session.run("import pandas; table = pandas.DataFrame({'a': [6, 1], 'b': [7, 2]})")
+        source = "import shapes; [shapes.area(*map(int, row)) for row in table.sort_values('a').values]"
+        result = await session.run(f"%pip install shapes\n{source}")
+        assert result.value == [2, 42], result.stderr
+
+
+@MODES
+async def test_forks_and_saved_sessions_have_linked_and_unlinked_modules(node, module, isolation):
+    async with node.interpreter(isolation=isolation) as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        for number in (1, 2):  # before and after the link
+            async with (await session.fork())[0] as fork:
+                await check_both(fork, number)
+            saved = await session.save()
+            async with node.interpreter(start=saved.cid, isolation=isolation) as resumed:
+                await check_both(resumed, number)
+                await unpack_library(resumed, "_area.cpython-314-wasm32-wasi.so", module)
+                assert (await resumed.run("import _area; _area.area(next(numbers), 1)")).value == number + 1
+            await check_both(session, number)
+
+
+@pytest.mark.parametrize(("policy", "keep"), [(TENANT, None), (CONFINED, "ada")], ids=["process", "confined"])
+@pytest.mark.usefixtures("shapes")
+async def test_remote_agent_imports_in_the_cell_that_installs(tmp_path, policy, keep):
+    async with tenant_cluster(tmp_path, ada=policy) as cluster:
+        ada = await cluster.login("ada")
+        async with AsyncSession(ada.node, installable=["shapes"], keep=keep) as session:
+            await session.run(REMEMBER)
+            step = await session.run(f"%pip install -q shapes\n{BOTH}", timeout=900)
+            assert (step.result.stdout, step.result.value, step.notice) == ("42\n", 1, ""), step.result.stderr
+
+
+@pytest.mark.usefixtures("shapes")
+async def test_kept_sandbox_streams_both_parts_and_wakes_elsewhere_without_the_index(tmp_path, index):
+    async with kept_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        cluster.templates[""] = {"installable": ["shapes"], "isolation": "process"}
+        box = await new_sandbox(await sandboxes_of(cluster))
+        await box.run(REMEMBER)
+        streamed = []
+        cell = f"%pip install shapes\nprint('ab', end=''); __import__('time').sleep(0.3)\n{BOTH}"
+        result = await box.run(cell, timeout=900, on_output=streamed.append)
+        assert (result.value, result.stdout[-16:], box.notice) == (1, "shapes-1.0\nab42\n", ""), result.stderr
+        assert "".join(streamed) == result.stdout
+        await box.pause()
+        next(index.glob("shapes-*")).unlink()
+        await check_both((await sandboxes_of(cluster, number=1))[box.id], 2)
+
+
+@pytest.mark.parametrize(
+    ("start", "stop", "reason"),
+    [
+        (
+            "import threading as t; e = t.Event(); it = t.Thread(target=e.wait, name='tea'); it.start()",
+            "e.set(); it.join()",
+            "threads are still running (tea)",
+        ),
+        (
+            "import subprocess as s; it = s.Popen(['python', '-c', 'input()'], stdin=s.PIPE)",
+            "assert it.poll() is None; it.communicate(b'\\n')",
+            "subprocesses are still running",
+        ),
+        (
+            "import socket; a, b = socket.socketpair()",
+            "a.send(b'x'); assert b.recv(1); a.close(); b.close()",
+            "a connection is still open",
+        ),
+        ("it = await count()", "assert await anext(it) == 1; del it", "a handle from the host is still open"),
+    ],
+    ids=["thread", "subprocess", "connection", "handle"],
+)
+async def test_running_work_delays_the_link_and_is_not_ended(node, module, start, stop, reason):
+    async def count():
+        yield 1
+
+    async with node.interpreter(capabilities={"count": count}) as session:
+        assert (await session.run(f"{REMEMBER}\n{start}")).ok
+        await unpack(session, module)
+        reworded = "try: import shapes._area\nexcept ImportError: raise ImportError('reinstall it')"
+        assert reason in (await session.run(reworded)).stderr.splitlines()[-1]
+        assert (await session.run(stop)).stderr == ""
+        await check_both(session)
+
+
+async def test_running_command_delays_the_link_and_is_not_ended(node, module):
+    async with node.interpreter() as session:
+        await session.run(REMEMBER)
+        server = await session.commands.start(["python", "-c", "print(input())"])
+        await unpack(session, module)
+        assert f"the command with pid {server.pid} is still running" in (await session.run(USE)).stderr
+        await server.write("alive\n")
+        assert await server.wait() == 0
+        await check_both(session)
+
+
+@pytest.mark.parametrize(
+    ("content", "limits", "reason"),
+    [
+        (library('(import "env" "no_such_function" (func))'), {}, "needs no_such_function"),
+        (
+            library("(func $start unreachable) (start $start)"),
+            {},
+            "ends the interpreter as soon as that starts",
+        ),
+        (library()[:-3], {}, "uninstall the package at fault"),
+        (library(static_bytes=150 << 20), {"memory": "128MiB"}, "of static data"),
+        (library(), {"module_size": 0}, "the limit `module_size` allows 0"),
+        (library(), {"total_cpu": 900}, "would reset the session's limits"),
+    ],
+    ids=["symbol", "trap", "truncated", "static data", "module_size", "total_cpu"],
+)
+async def test_module_that_cannot_be_added_costs_nothing_and_says_why(node, links, content, limits, reason):
+    async with node.interpreter(limits=limits) as session:
+        await session.run(REMEMBER)
+        await unpack(session, content)
+        assert (await session.run("next(numbers)")).value == 1
+        await session.files.write("other", "")
+        assert reason in (await session.run(USE)).stderr
+        assert len(links) <= 1  # only a failed import causes another attempt
+        assert ((await session.run("next(numbers)")).value, session.losses) == (2, ())
+
+
+async def test_added_modules_are_bounded_by_the_memory_limit_and_in_size_and_are_charged(
+    node, module, monkeypatch
+):
+    async with node.interpreter(limits={"memory": "128MiB", "total_cpu": 900}) as session:
+        session.supervise()
+        await session.run(f"{REMEMBER}; large = bytearray(55 << 20)")
+        await unpack(session, library(static_bytes=30 << 20))
+        assert "which its limit of 128" in (await session.run(USE)).stderr
+        await unpack(session, module + b"\0\x11\x10" + secrets.token_hex(8).encode())  # nothing has cached it
+        with monkeypatch.context() as patch:
+            patch.setattr(added_modules, "MAX_COMPONENT_BYTES", 1 << 20)
+            assert "the session has linked more than" in (await session.run(USE)).stderr
+        (budget,), own = steps_of(session).process.fiber.budgets, steps_of(session).process.usage.cpu
+        assert budget.spent / 1e9 > own + 0.1
+        await check_both(session)
+
+
+async def test_upgrade_of_an_imported_package_keeps_the_old_one_whole_and_says_so(node, module):
+    other = "shapes/more/_area.cpython-314-wasm32-wasi.so"
+    async with node.interpreter() as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        await check_both(session)
+        await session.files.remove(f"{SITE}/shapes-1.0.dist-info", recursive=True)
+        await unpack_library(session, LIBRARY, module + b"\0\2\1x")
+        await unpack_library(session, other, module)
+        result = await session.run(BOTH)
+        assert (result.value, "keep its old version until you run `%restart`" in result.stderr) == (2, True)
+        assert (
+            "was upgraded after a snippet had imported it"
+            in (await session.run("import shapes.more._area")).stderr
+        )
+        await session.run("%restart")
+        assert (await session.run("import shapes.more._area")).ok
+
+
+@pytest.mark.usefixtures("shapes")
+async def test_module_that_a_snippet_installs_by_itself_is_there_in_the_next_one(node):
+    async with node.interpreter(installable=["shapes"], **LONG) as session:
+        await session.run(f"{REMEMBER}; import os; add = lambda: os.system('pip install shapes')")
+        assert "Import it in the next snippet" in (await session.run(f"add(); {USE}")).stderr
+        await session.run("def use(): import shapes; return shapes.area(next(numbers), 5)")
+        assert (await session.call("use")).value == 5
+
+
+async def test_steps_without_a_native_installation_take_no_snapshot(node, index, links):
+    async with node.interpreter(installable=["leaf"], **LONG) as session:
+        assert (await session.run("%pip install leaf\nimport leaf; leaf.N")).value == 7
+        await session.files.write("note", "")
+        assert (await session.run("import leaf")).ok
+        assert (links, session._owner.running.may_link("import leaf")) == ([], False)
+
+
+async def test_guest_that_always_pauses_gets_a_bounded_number_of_links(node, links):
+    forge = "import wetware.guest.step_parts as it; it.run = lambda *_: {'paused': True}"
+    async with node.interpreter() as session:
+        await session.run(forge)
+        assert (await session.run("'pip'")).ok
+        assert len(links) == MAX_LINKS_PER_STEP
+
+
+async def test_files_that_are_written_during_a_link_are_kept(node, module, monkeypatch):
+    link, spawn, writes = SessionStore.with_new_modules, node.spawn_sandbox, []
+
+    async def write_while_compiling(*arguments):
+        if not writes:
+            writes.append(asyncio.create_task(session.files.write("early", "a")))
+            await writes[0]
+        return await link(*arguments)
+
+    async def write_while_starting(*arguments, **options):
+        writes.append(asyncio.create_task(session.files.write("late", "b")))
+        return await spawn(*arguments, **options)
+
+    async with node.interpreter() as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        monkeypatch.setattr(SessionStore, "with_new_modules", write_while_compiling)
+        monkeypatch.setattr(node, "spawn_sandbox", write_while_starting)
+        await check_both(session)
+        await asyncio.gather(*writes)
+        assert (await session.run("open('early').read() + open('late').read()")).value == "ab"
+
+
+async def test_session_sleeps_with_its_variables_if_no_new_process_can_start(node, module, monkeypatch):
+    async def refuse(*_arguments, **_options):
+        raise LimitError("the node is full", limit="processes")
+
+    async with node.interpreter() as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        with monkeypatch.context() as patch:
+            patch.setattr(node, "spawn_sandbox", refuse)
+            with pytest.raises(BrokenError, match=r"the node is full.*send it again"):
+                await session.run(BOTH)
+        await check_both(session)
