@@ -198,9 +198,9 @@ async def test_kept_sandbox_streams_both_parts_and_wakes_elsewhere_without_the_i
         await box.run(REMEMBER)
         streamed = []
         cell = f"%pip install shapes\nprint('ab', end=''); __import__('time').sleep(0.3)\n{BOTH}"
-        result = await box.run(cell, timeout=900, on_output=streamed.append)
+        result = await box.run(cell, timeout=900, on_output=lambda _stream, part: streamed.append(part))
         assert (result.value, result.stdout[-16:], box.notice) == (1, "shapes-1.0\nab42\n", ""), result.stderr
-        assert "".join(streamed) == result.stdout
+        assert b"".join(streamed) == result.stdout_bytes
         await box.pause()
         next(index.glob("shapes-*")).unlink()
         await check_both((await sandboxes_of(cluster, number=1))[box.id], 2)
