@@ -100,6 +100,16 @@ print(run("python -m unittest discover tests").stderr.split()[-1], box.run_code(
 print(run("git commit -qam fix && git status -s && git log --format=%s").stdout.split())
 """
 
+NOTEBOOK = r"""
+from e2b_code_interpreter import Sandbox
+
+box = Sandbox.create("notebook", timeout=3000, request_timeout=250)
+box.run_code("numbers = (n for n in range(6, 9))")
+source = "%pip install -q shapes\nimport shapes; print(shapes.area(next(numbers), 7)); 1"
+cell = box.run_code(source, timeout=900)
+print(*cell.logs.stdout, cell.error, cell.text, sep="")
+"""
+
 FORKS = """
 from e2b_code_interpreter import Sandbox
 
@@ -173,6 +183,20 @@ async def test_agent_clones_installs_fixes_and_commits_a_project(tmp_path, monke
     ):
         await gateway.admin.set_template("coding", {"accounts": "all", "network": True, "installable": ["*"]})
         assert await gateway.run_client(python, "-c", CODING_AGENT) == "OK 8\n['fix', 'start']\n"
+
+
+async def test_cell_imports_the_native_module_that_it_installs(tmp_path, monkeypatch, python_extension):
+    python = await asyncio.to_thread(client_environment, "e2b", *ENVIRONMENTS["e2b"])
+    files = {
+        "shapes/__init__.py": "from ._area import area",
+        "shapes/_area.cpython-314-wasm32-wasi.so": python_extension("_area").read_bytes(),
+    }
+    wheel = make_wheel(tmp_path, "shapes", files=files, tag="cp314-cp314-wasi_0_0_0_wasm32")
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(wheel))
+    async with running_gateway(tmp_path) as gateway:
+        await gateway.admin.set_template("notebook", {"accounts": "all", "installable": ["*"]})
+        assert await gateway.run_client(python, "-c", NOTEBOOK) == "42\nNone1\n"
 
 
 async def test_older_python_client_finds_its_sandbox_by_host_name(tmp_path):

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -359,6 +360,18 @@ REPORT_SENDERS.extend([_report_tree] if sys.platform == "wasi" else [])
 def uses_host() -> bool:
     """Return whether a `connect` block is open."""
     return any(host._blocks for host in _host)  # noqa: SLF001 - of this file
+
+
+def holds_handles() -> bool:
+    """Return whether the program has a handle that `forget_host` would break. This visits every object."""
+    if not _connection:
+        return False
+    gc.collect()
+    own = {id(each) for host in _host for each in (host.process, host.process.client)}
+    return any(
+        hasattr(type(each), "_handle_kind") and type(each) is not GrantedObject and id(each) not in own
+        for each in gc.get_objects()
+    )
 
 
 def forget_host(why: str) -> None:

@@ -6,15 +6,13 @@ pip. It then replies "paused", and the action "continue" runs its remaining part
 
 from __future__ import annotations
 
-import gc
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.installation import mentions_pip
 from wetware.guest import snapshot_resources
-from wetware.guest.host_objects import GrantedObject
 from wetware.guest.notebook import hooks
 from wetware.guest.runner import new_modules
-from wetware.guest.session import uses_host
+from wetware.guest.session import holds_handles, uses_host
 from wetware.guest.snippet_code import compile_snippet
 from wetware.spawn.handles import HAS_SENT_HANDLES
 
@@ -85,12 +83,6 @@ def _uses_of_host(loop: GuestLoop | None) -> list[str]:
         "a handle that was sent to the host": HAS_SENT_HANDLES[0]
         and link
         and link.peer.connection.exports.entries,
-        "a handle from the host": link is not None and _holds_handle(),
+        "a handle from the host": holds_handles(),
     }
     return [name for name, is_open in uses.items() if is_open]
-
-
-def _holds_handle() -> bool:
-    gc.collect()
-    kinds = {id(kind): kind for kind in map(type, gc.get_objects())}  # a class need not be hashable
-    return any(kind is not GrantedObject and hasattr(kind, "_handle_kind") for kind in kinds.values())

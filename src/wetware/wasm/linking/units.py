@@ -32,6 +32,8 @@ from wetware.wasm.loading.module import read_module
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
+    from wetware.wasm.loading.module import ModuleInfo
+
 __all__ = ["CompilationUnits", "split_into_compilation_units"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
@@ -131,9 +133,8 @@ def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[in
     return used
 
 
-def _memory_or_table_type(content: bytes, sort: int) -> bytes:
+def _memory_or_table_type(info: ModuleInfo, sort: int) -> bytes:
     """Return the type of a core module's exported memory or table. Libraries export neither."""
-    info = read_module(content)
     if sort == MEMORY:
         return bytes((MEMORY, 0)) + leb(max((each.minimum for each in info.memories), default=0))
     return bytes((TABLE, 0x70, 0)) + leb(max((each.minimum for each in info.tables), default=0))
@@ -149,7 +150,8 @@ def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable
         *(read_index(each.description) for each in module.imports_of_kind(FUNCTION)),
         *module.functions,
     ]
-    tags, memory_or_table_type = module.tag_types(), cache(partial(_memory_or_table_type, content))
+    tags = module.tag_types()
+    info = cache(partial(read_module, content))  # it is slow, and few modules need it
 
     def function(kind: bytes) -> bytes:
         if kind not in types:
@@ -173,6 +175,6 @@ def _encode_module_type(module: SharedLibrary, content: bytes, exports: Iterable
         elif sort == GLOBAL:
             kind = bytes([GLOBAL]) + globals_[index][:2]
         else:
-            kind = memory_or_table_type(sort)
+            kind = _memory_or_table_type(info(), sort)
         declared.append(b"\3" + name_bytes(name) + kind)
     return b"\x50" + leb(len(declared)) + b"".join(declared)

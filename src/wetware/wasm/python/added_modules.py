@@ -38,11 +38,12 @@ from wetware.wasm.memory.memory_image import MemoryImage, PageRun
 from wetware.wasm.python import data_package
 from wetware.wasm.python.installed_modules import MAX_MODULE_BYTES, MAX_MODULES, saved_modules
 from wetware.wasm.python.interpreter_files import with_larger_table
-from wetware.wasm.python.linked_interpreter import check_static_data
+from wetware.wasm.python.linked_interpreter import check_static_data, cid_of_libraries
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.limits import Limits
     from wetware.wasm.linking.units import CompilationUnits
     from wetware.wasm.loading.compiler import Compiler
@@ -55,6 +56,8 @@ __all__ = ["with_new_modules"]
 MAX_COMPONENT_BYTES: Final = MAX_MODULE_BYTES
 _MAX_OPENABLE_NAMES: Final = 4 * MAX_MODULES
 """Two for each module: as many as an interpreter can be granted, and as many again."""
+_ALIGNMENT_BYTES: Final = 4 << 20
+"""The modules' data starts at a multiple of this, so that sessions of similar size share a cached link."""
 
 
 async def with_new_modules(loader: Loader, state: ProcessSnapshot, limits: Limits) -> ProcessSnapshot | None:
@@ -65,20 +68,18 @@ async def with_new_modules(loader: Loader, state: ProcessSnapshot, limits: Limit
     compiler, program = loader.compiler, state.program
     parts = program.runner.parts
     assert parts.source is not None, "it is None only in a worker"
-    found = await asyncio.to_thread(saved_modules, state.files, limits.module_size, environments=False)
-    if not found:
-        return None
-    modules = {f"/{name}": found[name] for name in sorted(found)}
     # Opened again, it is read-only, and has its own position.
-    source = partial(OwnedFile, f"/proc/self/fd/{parts.source.descriptor}")
-    missing = await compiler.call(partial(_missing_modules, source(), modules))
-    if not (modules := {name: modules[name] for name in modules if name in missing}):
+    source = OwnedFile(f"/proc/self/fd/{parts.source.descriptor}")
+    source_cid = await asyncio.to_thread(lambda: Cid.of(source.read()))
+    known = await compiler.call(partial(_linked_names, source), cache_as=source_cid)
+    if not (modules := await asyncio.to_thread(_missing_modules, state.files, limits, known)):
         return None
     await check_static_data(compiler, modules, limits.memory)
     prepared = {name: await _prepared(compiler, name, content) for name, content in modules.items()}
-    end = state.image.size
+    end = -(-state.image.size // _ALIGNMENT_BYTES) * _ALIGNMENT_BYTES
+    key = await asyncio.to_thread(cid_of_libraries, f"{source_cid} {end}".encode(), modules)
     component, memory, table, units, instance_bytes = await compiler.call(
-        partial(_link, source(), end, modules, prepared)
+        partial(_link_behind, source, end, modules, prepared), cache_as=key
     )
     size = -(-(end + len(memory)) // PAGE_SIZE) * PAGE_SIZE
     if len(component) > MAX_COMPONENT_BYTES:
@@ -110,6 +111,19 @@ async def with_new_modules(loader: Loader, state: ProcessSnapshot, limits: Limit
     return replace(state, program=linked, image=image)
 
 
+def _missing_modules(files: SavedFiles, limits: Limits, known: frozenset[str]) -> dict[str, bytes]:
+    """Return the installed modules that an interpreter lacks, by their paths for `dlopen`."""
+    found = saved_modules(files, limits.module_size, environments=False)
+    missing = {
+        f"/{name}": found[name]
+        for name in sorted(found)
+        if exact_library_name(f"/{name}", found[name]) not in known
+    }
+    if missing and len(known) + 2 * len(missing) > _MAX_OPENABLE_NAMES:
+        raise _too_many_modules()
+    return missing
+
+
 async def _prepared(compiler: Compiler, name: str, content: bytes) -> bytes:
     """Rewrite a module once for all sessions. That takes seconds for a large one."""
     folders = data_package.installed_folders(data_package.PREPARED_LIBRARIES_FOLDER)
@@ -138,18 +152,14 @@ _INVALID_RECORD_ERRORS: Final = (ValueError, LookupError, TypeError, AttributeEr
 _INVALID_RECORD: Final = "the session's interpreter has an invalid record of its libraries"
 
 
-def _missing_modules(source: OwnedFile, modules: Mapping[str, bytes]) -> list[str]:
+def _linked_names(source: OwnedFile) -> frozenset[str]:
     try:
-        linked = LinkRecord.read(source.read()).openable
-        missing = [name for name in modules if exact_library_name(name, modules[name]) not in linked]
+        return frozenset(map(str, LinkRecord.read(source.read()).openable))
     except _INVALID_RECORD_ERRORS:
         raise UnlinkableError(_INVALID_RECORD) from None
-    if missing and len(linked) + 2 * len(missing) > _MAX_OPENABLE_NAMES:
-        raise _too_many_modules()
-    return missing
 
 
-def _link(
+def _link_behind(
     source: OwnedFile, end: int, modules: Mapping[str, bytes], prepared: Mapping[str, bytes]
 ) -> tuple[bytes, bytes, int, CompilationUnits, int]:
     """Return the fields of a `LinkedInterpreter`, its units to compile, and its `instance_bytes`."""

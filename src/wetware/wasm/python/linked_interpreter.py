@@ -41,7 +41,14 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
-__all__ = ["check_static_data", "find_native_modules", "linked_bytes", "load_or_link", "prune"]
+__all__ = [
+    "check_static_data",
+    "cid_of_libraries",
+    "find_native_modules",
+    "linked_bytes",
+    "load_or_link",
+    "prune",
+]
 
 MAX_CACHED_INTERPRETERS: Final = 8
 """The maximum number of interpreters on disk. Each takes 60 MB."""
@@ -74,7 +81,7 @@ def linked_bytes(interpreter: Runner, library_bytes: int) -> int:
 
 async def check_static_data(compiler: Compiler, modules: Mapping[str, bytes], memory: int) -> None:
     """Raise `LimitError` if installed modules have too much static data for the memory limit `memory`."""
-    cid = await asyncio.to_thread(_cid_of_libraries, b"", modules)
+    cid = await asyncio.to_thread(cid_of_libraries, b"", modules)
     size = await compiler.call(partial(_static_data_bytes, modules), cache_as=cid)
     if size > (allowed := memory // _STATIC_DATA_DIVISOR):
         raise LimitError(
@@ -99,7 +106,7 @@ async def load_or_link(
     Raises the errors of `runner.load_or_build`, and `UnlinkableError` if a module cannot be linked.
     """
     base = await runner.component_path(compiler, linkage)
-    cid = await asyncio.to_thread(_cid_of_libraries, base.stem.encode(), libraries)
+    cid = await asyncio.to_thread(cid_of_libraries, base.stem.encode(), libraries)
     kept = runner.cache_path("linked", cid)
     try:
         return await runner.load_or_create(
@@ -117,7 +124,8 @@ def _tidy_cache(used: Path) -> None:
     prune(used.parent, used, ".json", MAX_CACHED_INTERPRETERS)
 
 
-def _cid_of_libraries(base: bytes, libraries: Mapping[str, bytes]) -> Cid:
+def cid_of_libraries(base: bytes, libraries: Mapping[str, bytes]) -> Cid:
+    """Return a hash of libraries, of the linker, and of `base`, which names what they are linked to."""
     hasher = blake3()
     for part in (
         base,
