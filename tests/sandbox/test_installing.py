@@ -19,9 +19,9 @@ from tiny_wheels import make_wheel
 from wetware import Node
 from wetware.errors import BrokenError, LocalError
 from wetware.guest import pip_command
+from wetware.packages.index_wheels import fetch_index_wheels
 from wetware.sandbox import installer
 from wetware.sandbox.installer import Installer
-from wetware.wasm.python.index_wheels import fetch_index_wheels
 from wetware.wasm.python.wheels import Wheel, read_wheel
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
@@ -253,7 +253,7 @@ async def test_waiting_downloads_hold_no_thread(monkeypatch):
 
     monkeypatch.setattr(installer, "fetch_index_wheels", fetch)
     downloads = asyncio.gather(*(Installer(["tree"]).fetch(["tree"], []) for _ in range(10)))
-    await until(lambda: len(threads) == 2)
+    await until(lambda: len(threads) == 2 and len(installer._downloads._waiting) == 8)
     done.set()
     assert all(await downloads)
     assert len(threads) == 2
