@@ -23,6 +23,7 @@ from test_installed_modules import (  # noqa: F401 - fixtures
 from test_installing import index  # noqa: F401 - a fixture
 from tiny_wheels import make_wheel
 
+from wetware import Dir
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import BrokenError, LimitError
 from wetware.process.reasons import Limit
@@ -206,6 +207,32 @@ async def test_kept_sandbox_streams_both_parts_and_wakes_elsewhere_without_the_i
         await check_both((await sandboxes_of(cluster, number=1))[box.id], 2)
 
 
+async def test_sandboxes_link_behind_a_leash_and_keep_their_files_in_a_later_crash(tmp_path, module):
+    async with kept_cluster(
+        tmp_path, ada=f"{TENANT}\nleash = {{ exec = {{ max_calls = 10000 }} }}"
+    ) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster))
+        await box.run(REMEMBER)
+        await unpack(box, module)
+        await check_both(box)
+        await box.run("open('note', 'w').write('a'); __import__('os')._exit(1)")  # it has never been saved
+        assert (await box.run(f"{USE}; open('note').read()", timeout=900)).value == "a"
+        async with (await cluster.login("ada", 0)).node.interpreter() as session:
+            await session.run(REMEMBER)
+            await unpack(session, module)
+            await check_both(session)
+
+
+async def test_session_keeps_a_writable_directory_and_waits_for_its_open_files(node, module, tmp_path):
+    async with node.interpreter(dirs=[Dir(tmp_path, "/data", writable=True)], isolation="process") as session:
+        assert (await session.run(f"{REMEMBER}; log = open('/data/log', 'w')")).stderr == ""
+        await unpack(session, module)
+        assert "/data/log is still open" in (await session.run(USE)).stderr
+        await session.run("log.write('a'); log.close()")
+        await check_both(session)
+        assert (await session.run("open('/data/log').read()")).value == "a"
+
+
 @pytest.mark.parametrize(
     ("start", "stop", "reason"),
     [
@@ -261,7 +288,7 @@ async def test_running_command_delays_the_link_and_is_not_ended(node, module):
             {},
             "ends the interpreter as soon as that starts",
         ),
-        (library()[:-3], {}, "uninstall the package at fault"),
+        (library()[:-3], {}, "If a package is at fault, uninstall it"),
         (library(static_bytes=150 << 20), {"memory": "128MiB"}, "of static data"),
         (library(), {"module_size": 0}, "the limit `module_size` allows 0"),
         (library(), {"total_cpu": 900}, "would reset the session's limits"),

@@ -27,8 +27,9 @@ _BUSY: Final = (
     "`python` command now"
 )
 _FAILED: Final = (
-    "the newly installed modules cannot be added to this session, because {}. A `python` command may have "
-    "them; so may the snippet `%restart`, which keeps the files but not the variables"
+    "the newly installed modules cannot be added to this session, because {}. If a package is at fault, "
+    "uninstall it. Otherwise try a `python` command; or the snippet `%restart`, which keeps the files but "
+    "not the variables"
 )
 
 

@@ -14,7 +14,7 @@ import time
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.errors import BrokenError, LocalError, SandboxBusyError, WetwareError
+from wetware.errors import BrokenError, SandboxBusyError, WetwareError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import replaced
 from wetware.sandbox.run import apply_output_limit
@@ -94,7 +94,7 @@ def _report_of(error: WetwareError) -> Request:
     problem = str(error).removeprefix("the session cannot be saved: ")[:_MAX_PROBLEM_LENGTH]
     if error.error_code == SandboxBusyError.error_code:
         return {"link_problem": problem, "is_busy": True}
-    return {"link_problem": problem + "; uninstall the package at fault" * isinstance(error, LocalError)}
+    return {"link_problem": problem}
 
 
 def _joined(earlier: Result, last: Result, max_output: int) -> Result:

@@ -107,7 +107,7 @@ class SessionStates:
     ) -> State_Server | None:
         """Serve `Executor.linkModules`."""
         if not isinstance(given := local(state), _SnapshotCapability):
-            raise LocalError("the session's `State` capability must come from this node, without a leash")
+            raise LocalError("the session's `State` capability must come from this node")
         linked = await self._store.with_new_modules(process, await given.wait_for_snapshot())
         if linked is None:
             return None

@@ -509,7 +509,13 @@ class SessionStore:
             raise LocalError("the saved session has no interpreter: take a snapshot of a running one")
         root = cast("Process", process)
         link = partial(with_new_modules, self._loader, saved.state, root.fiber.limits)
-        state = await paid_by(root, self._loader.compiler.turns.run(link, is_session=True))
+        budgets = root.fiber.budgets
+        copied = sum(run.size for run in saved.state.image.runs)
+        self._memory.force(budgets, copied)  # the snapshot may wait for the compiler for minutes
+        try:
+            state = await paid_by(root, self._loader.compiler.turns.run(link, is_session=True))
+        finally:
+            self._memory.force(budgets, -copied)
         if state is None:
             return None
         source = cast("OwnedFile", state.program.runner.parts.source)
