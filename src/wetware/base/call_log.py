@@ -6,13 +6,11 @@ text of a call and the number of different texts are bounded.
 
 from __future__ import annotations
 
-import contextlib
-from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
 __all__ = ["CallLog"]
 
@@ -21,15 +19,32 @@ _MAX_ARGUMENTS: Final = 4
 _MAX_ARGUMENT_LENGTH: Final = 40
 
 
+class _Call:
+    """Counts a call as failed if its block raises."""
+
+    __slots__ = ("_failures", "_text")
+
+    def __init__(self, text: str, failures: dict[str, int]) -> None:
+        self._text = text
+        self._failures = failures
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: type[BaseException] | None, *_error: object) -> None:
+        if kind is not None:
+            self._failures[self._text] = self._failures.get(self._text, 0) + 1
+
+
 class CallLog:
     """The calls of one step."""
 
     def __init__(self) -> None:
-        self._calls: Counter[str] = Counter()
-        self._failures: Counter[str] = Counter()
+        # `Counter` and `contextmanager` are slow in a guest, which has a log for each snippet.
+        self._calls: dict[str, int] = {}
+        self._failures: dict[str, int] = {}
 
-    @contextlib.contextmanager
-    def call(self, name: str, args: Sequence[object], named: Mapping[str, object]) -> Iterator[None]:
+    def call(self, name: str, args: Sequence[object], named: Mapping[str, object]) -> _Call:
         """Record a call that runs during the block."""
         text = f"{name}(...)"
         if len(self._calls) < _MAX_DETAILED_CALLS:
@@ -42,18 +57,14 @@ class CallLog:
             ]
             shown[_MAX_ARGUMENTS:] = ["..."] * (len(shown) > _MAX_ARGUMENTS)
             text = f"{name}({', '.join(shown)})"
-        self._calls[text] += 1
-        try:
-            yield
-        except BaseException:
-            self._failures[text] += 1
-            raise
+        self._calls[text] = self._calls.get(text, 0) + 1
+        return _Call(text, self._failures)
 
     def report(self) -> str:
         """Return a line that names the calls, or empty text if there were none."""
         calls = []
         for text, count in list(self._calls.items()):  # another thread may add one
-            times, failed = f" {count} times" * (count > 1), self._failures[text]
+            times, failed = f" {count} times" * (count > 1), self._failures.get(text, 0)
             share = f"{failed} " * (count > 1)
             calls.append(f"{text}{times}{f' [{share}did not return]' if failed else ''}")
         listed = "; ".join(calls)

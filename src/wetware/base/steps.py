@@ -13,7 +13,6 @@ Tested in `tests/host/test_large_calls.py`.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import time
 from collections import OrderedDict
@@ -80,6 +79,8 @@ async def in_steps(
 
 async def in_turns(steps: Steps[_T], charge: Callable[[int], None] | None, account: Hashable) -> _T:
     """Like `in_steps`, but alongside the account's other computations. For those that need little memory."""
+    import asyncio  # a worker imports this module too, and has no event loop
+
     while True:
         with contextlib.closing(Place((account, "step"))) as place:
             await place.wait()
@@ -94,6 +95,8 @@ class Place:
     __slots__ = ("_is_first", "_key")
 
     def __init__(self, key: Hashable) -> None:
+        import asyncio
+
         self._key, self._is_first = (asyncio.get_running_loop(), key), asyncio.Event()
         if self._key not in QUEUES:
             self._is_first.set()
@@ -102,6 +105,8 @@ class Place:
     @staticmethod
     def is_taken(key: Hashable) -> bool:
         """Return whether a new place would have to wait."""
+        import asyncio
+
         return (asyncio.get_running_loop(), key) in QUEUES
 
     async def wait(self) -> None:

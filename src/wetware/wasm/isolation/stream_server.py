@@ -22,6 +22,7 @@ import json
 import socket
 import time
 from collections import deque
+from contextvars import copy_context
 from typing import IO, TYPE_CHECKING, Final, Protocol
 
 from wetware.wasm.event_loop import is_running
@@ -142,6 +143,7 @@ class StreamServer:
         self._discarding = False
         self._closed = False
         self._woken = False
+        self._after_turn: list[Callable[[], object]] | None = None  # None outside `_on_readable`
 
     def start_serving(self, content: bytes) -> None:
         """Send `content`, the unsent rest of the worker's task message, and start serving its streams."""
@@ -191,7 +193,10 @@ class StreamServer:
                 self._loop.call_soon_threadsafe(self._resume_handling_messages)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
-        self._loop.call_soon(callback)
+        if self._after_turn is None:
+            self._loop.call_soon(callback)
+        else:  # this saves each call an iteration of the loop
+            self._after_turn.append(callback)
 
     def _resume_handling_messages(self) -> None:
         self._woken = False
@@ -215,7 +220,13 @@ class StreamServer:
             content = b""
         if content:
             self._received.feed(content)
-            self._handle_messages()
+            callbacks = self._after_turn = []
+            try:
+                self._handle_messages()
+            finally:
+                self._after_turn = None
+            for callback in callbacks:
+                copy_context().run(callback)
         else:
             self.close()
             self._listener.on_worker_disconnected()
