@@ -152,6 +152,7 @@ class RemoteNode(RemoteWorkMethods):
         self.through = through
         self.output_owner: object = None  # see `finish_copying`
         self.name_in_traces = self.name
+        self.has_local_sessions = False
 
     @property
     def max_limits(self) -> Mapping[str, float | None] | None:
