@@ -142,3 +142,13 @@ async def test_node_without_uploads_gets_text_and_refuses_what_would_end_it(node
         with pytest.raises(LimitError, match=r"use `files\.write`"):
             await python.run("", files={"b": b"\xff" * 3 * MIB})
         assert (await python.run("len(v)", files={"b": b"a" * 3 * MIB})).value == len(DATA)
+
+
+@pytest.mark.slow
+async def test_resumed_session_takes_a_large_file_without_its_memory(node):
+    limits = {"memory": 128 * MIB}
+    async with node.interpreter(limits=limits, values={"kept": 1}) as python:
+        saved = await python.save()
+    async with node.interpreter(resume=saved, limits=limits, files={"a": DATA * 10}) as python:
+        result = await python.run("import os; kept, os.path.getsize('a')")
+    assert (list(result.value), result.files) == ([1, 10 * len(DATA)], {})

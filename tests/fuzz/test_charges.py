@@ -186,7 +186,12 @@ CASES = {
     "listings in memory": python(
         "held.append(os.scandir()); next(held[-1])", first="for n in range(1000): os.mkdir(f'{n:0250}')"
     ),
-    "content": python("with open(str(n), 'wb') as f: f.truncate(400_000); f.truncate(201_000)"),
+    "content": python(
+        "with open(str(n), 'wb') as f: f.write(chunk); f.truncate(201_000)", first="chunk = bytes(400_000)"
+    ),
+    "content of small files": python(
+        "with open(str(n), 'wb') as f: f.write(chunk); f.truncate(31_000)", first="chunk = bytes(60_000)"
+    ),
     "names": python("os.link('a', f'\\U0001f600{n:0250}')", first="open('a', 'w').close()"),
     "link targets": python("os.symlink(f'{n:04000}', str(n))"),
     "folders": python("os.mkdir(str(n)); os.mkdir(f'{n}/inner')"),

@@ -264,6 +264,7 @@ async def test_shell_shares_files_with_python_and_has_the_deadline_of_its_templa
         assert (answer.is_error, "3" in answer.structured_content["end"]) == (True, True)
         assert (await run(client, "open('a').read()", session="default"))["value"] == repr("b\n")
         assert 'pass session="default"' in (await run(client, "open('a')"))["session"]
+        assert "pass session" not in str(await run(client, "open('typo')", session="default"))
         await until(lambda: len(awake(gateway)) == 1)
         await awake(gateway)[0].owner.running.close()
         await until(lambda: not awake(gateway))

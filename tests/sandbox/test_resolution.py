@@ -325,6 +325,27 @@ async def test_cached_request_does_not_wait_for_other_downloads(index):
 
 
 @pytest.mark.slow
+async def test_abandoned_download_delays_no_other_request_and_a_queued_one_says_so(index):
+    for name in ("quick", "slow", "other"):
+        index.wheel(name)
+    host, neighbour, options = Installer(["*"], "ada"), Installer(["*"], "ada"), ["wheels", "progress"]
+    assert (await host.deliver(["quick"], [], [], options))["size"]
+    index.gates["slow"] = threading.Event()
+    abandoned = asyncio.create_task(host.deliver(["slow"], [], [], options))
+    await until(lambda: "slow/" in index.requests)
+    queued = await neighbour.deliver(["other"], [], [], options)
+    assert (queued["is_pending"], queued["findings"][0]["message"][:28]) == (
+        True,
+        "waiting for another download",
+    )
+    abandoned.cancel()
+    await asyncio.wait([abandoned])
+    assert (await host.deliver(["quick"], [], [], options))["size"]
+    assert (await neighbour.deliver(["other"], [], [], options))["size"]
+    index.gates["slow"].set()
+
+
+@pytest.mark.slow
 async def test_receiver_gets_nothing_that_it_cannot_use(index):
     index.wheel("fast", files={"fast.abi3.so": LIBRARY}, tag=EMSCRIPTEN)
     index.source("oldie", "1")

@@ -297,6 +297,16 @@ def test_result_file_is_copied_and_charged_only_if_it_changes_before_it_is_sent(
     assert memory.held == before
 
 
+def test_removed_hard_links_keep_no_spare_memory(tree):
+    write(tree, "tmp/a", b"")
+    for number in range(1000):
+        tree.link(3, 0, "tmp/a", 3, f"tmp/{number}")
+    for number in range(1, 1000):
+        tree.create_or_remove("path_unlink_file", 3, f"tmp/{number}")
+    (further,) = tree.changed._further.values()
+    assert sys.getsizeof(further) < 1024
+
+
 def test_emptied_folders_and_truncated_files_keep_no_spare_memory(tree):
     for number in range(1000):
         write(tree, f"tmp/{number}", b"")

@@ -181,10 +181,6 @@ class SnippetRunner:
             self._inline_figures = True
             command_view.enable()
         if paths := request["files"] or request.get("uploaded"):
-            if any(each.startswith(DATA_FILE_PREFIX) for each in paths):
-                from wetware.guest.runner.data_files import hide_from_imports
-
-                hide_from_imports()
             for name, content in request["files"].items():
                 host.put_file(name, content)
             preload.warn_of_missed_files(paths)
@@ -692,6 +688,11 @@ def read_request() -> dict[str, Any]:
     if "upload" in found and "action" not in found:
         uploads.receive(found["upload"], may_refuse=False)
         return read_request()
+    # Uploaded files exist already, and building a typed value can import modules.
+    if any(each.startswith(DATA_FILE_PREFIX) for each in found.get("files") or found.get("uploaded", ())):
+        from wetware.guest.runner.data_files import hide_from_imports
+
+        hide_from_imports()
     return found
 
 

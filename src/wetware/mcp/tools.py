@@ -185,7 +185,8 @@ def _reported_as(kind: type[Exception]) -> Iterator[None]:
 
 def _with_session_hint(step: Step, session: str, shell_session: str | None) -> Step:
     """Name the session of `run_shell` if code in another one has missed a module or a file."""
-    other = _SHELL_SESSION if shell_session is None else shell_session
+    # If that is unknown, the default is a fair guess only for a call that has named no session either.
+    other = ("" if session else _SHELL_SESSION) if shell_session is None else shell_session
     if step.result.ok or other in ("", session) or not _MISSING_PATTERN.search(step.result.stderr):
         return step
     name = json.dumps(other, ensure_ascii=False)

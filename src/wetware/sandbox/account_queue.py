@@ -22,9 +22,18 @@ class AccountQueue(Generic[_T]):
 
     def __init__(self, name: str, *, threads: int) -> None:
         self._name = name
+        self._threads = threads
         self._slots = threading.Semaphore(threads)
+        self._running: set[Future[_T]] = set()
         self._waiting: deque[tuple[Callable[[], _T], Future[_T]]] = deque()
         self._turns = weakref.WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]()
+
+    def is_busy(self, account: str) -> bool:
+        """Return whether a call for an account would have to wait."""
+        turn = self._turns.get((asyncio.get_running_loop(), account))
+        return (
+            bool(self._waiting) or len(self._running) >= self._threads or (turn is not None and turn.locked())
+        )
 
     async def run(self, account: str, call: Callable[[], _T]) -> _T:
         """Make a call in an account's turn. The program's own user, "", does not take turns."""
@@ -53,6 +62,8 @@ class AccountQueue(Generic[_T]):
                     continue
                 return
             if outcome.set_running_or_notify_cancel():
+                self._running.add(outcome)
+                outcome.add_done_callback(self._running.discard)
                 try:
                     outcome.set_result(call())
                 except BaseException as error:  # noqa: BLE001 - it is for the caller

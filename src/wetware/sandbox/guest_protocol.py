@@ -114,7 +114,10 @@ class GuestProtocol:
         self.lacks_exit_code = "survive_exit" in self._modes and reply.get("version") in (None, 1)
         if "version" in reply:
             self.is_versioned = True
-            self.takes_uploads = reply["version"] == snippet_request.VERSION
+            version = reply["version"]
+            self.takes_uploads = (
+                isinstance(version, int) and version > snippet_request.VERSION_WITHOUT_UPLOADS
+            )
         else:
             result, reply = old_guests.split_reply(result)
         if action.get("action") == "after_resume":

@@ -9,10 +9,11 @@ Invariants:
 3. The snippet unpacks the files itself, so they count as its memory and are saved with its session.
 4. The unread archives of all interpreters share one bound. Beyond it, the least recently used are dropped.
 5. A sandbox gets findings (`packages/findings.py`), and never pip's words, which can include credentials.
-6. A download outlives an interrupted step, but not its interpreter's process.
+6. A download outlives an interrupted step, but not a different request or its interpreter's process.
 7. An account has one download at a time, so its sandboxes cannot fill the queue that all accounts share.
 8. A request that the cache can answer has another queue, so it never waits for the index.
 9. A download starts at most one compilation of its native modules, which ends with the interpreter's process.
+   The modules that wait for that are no larger than one download.
 """
 
 from __future__ import annotations
@@ -85,6 +86,7 @@ _REQUEST: Final = re.compile(
 )
 _NO_MODULES: Final = "the native modules of {} cannot be loaded here, because the limit `module_size` is 0"
 _ONLY_AT_THE_START: Final = "the native modules of {} can only be granted when a session starts"
+_QUEUED: Final = Finding(Kind.INDEX, detail="waiting for another download of this node to finish")
 _downloads: Final[AccountQueue[_Archive]] = AccountQueue("installer", threads=2)
 _cache_reads: Final[AccountQueue[_Archive]] = AccountQueue("installer-cache", threads=2)
 _archives: Final[weakref.WeakSet[_Archive]] = weakref.WeakSet()
@@ -142,7 +144,7 @@ class _Archive:
 
 
 class _ObstacleError(Exception):
-    """Interrupts the wait for a download, which continues, so that the sandbox can report a finding."""
+    """Interrupts the wait for a download, which continues, so that the sandbox can say why it takes long."""
 
     def __init__(self, finding: Finding) -> None:
         self.finding = finding
@@ -180,9 +182,10 @@ class Installer:
         self._downloads = 0
         self._request: _Request | None = None
         self._download: asyncio.Future[_Archive] | None = None
-        self._obstacle: asyncio.Future[Finding] | None = None  # of the download, until it is reported
+        self._obstacles: list[asyncio.Future[Finding]] = []  # of the download, until they are reported
+        self._waiting_calls = 0
         self._archive: _Archive | None = None
-        self._compilations: set[asyncio.Task[None]] = set()
+        self._compilations: dict[asyncio.Task[None], int] = {}  # with the size of their modules
 
     async def deliver(
         self, requested: list[str], constraints: list[str], present: list[str], options: list[str]
@@ -203,7 +206,10 @@ class Installer:
         try:
             archive = await self._serve(requested, constraints, present, frozenset(options), unlinkable)
         except _ObstacleError as obstacle:
-            record = _record_of(obstacle.finding, f"{obstacle.finding}; trying other versions")
+            finding = obstacle.finding
+            record = _record_of(
+                finding, str(finding) if finding is _QUEUED else f"{finding}; trying other versions"
+            )
             return {"size": 0, "findings": [record], "is_pending": True}
         self.has_sent_native |= archive.has_native
         pinned = {package_name_of(each) for each in (*requested, *constraints) if has_version_bound(each)}
@@ -270,10 +276,16 @@ class Installer:
             alone="alone" in options and not refusals,  # those can come only as dependencies
             compiles="compile" in options and self.compile_ahead is not None,
         )
-        return await self._prepare(request, reports_obstacle="progress" in options)
+        # The next step may take the download of an interrupted one, but must not wait for it otherwise.
+        if self._download is not None and request != self._request and not self._waiting_calls:
+            self._download.cancel()
+        self._waiting_calls += 1
+        try:
+            return await self._prepare(request, reports_obstacle="progress" in options)
+        finally:
+            self._waiting_calls -= 1
 
     async def _prepare(self, request: _Request, *, reports_obstacle: bool = False) -> _Archive:
-        # The next step may take the download of an interrupted one.
         while self._download is not None and not self._download.done() and request != self._request:
             await asyncio.wait([self._download])
         if self._download is None or request != self._request:
@@ -282,16 +294,18 @@ class Installer:
                 return _Archive(b"", [Finding(Kind.LIMIT, detail=problem)])
             self._downloads += 1
             self._request, self._archive = request, None
+            queued: Future[Finding] = Future()
             found: Future[Finding] = Future()
-            self._obstacle = asyncio.wrap_future(found)
-            self._download = asyncio.create_task(self._download_and_compile(request, found))
+            self._obstacles = [asyncio.wrap_future(queued), asyncio.wrap_future(found)]
+            self._download = asyncio.create_task(self._download_and_compile(request, queued, found))
         download = self._download
-        if reports_obstacle and (obstacle := self._obstacle) is not None:
-            either: list[asyncio.Future[_Archive] | asyncio.Future[Finding]] = [download, obstacle]
+        if reports_obstacle and (obstacles := self._obstacles):
+            either: list[asyncio.Future[_Archive] | asyncio.Future[Finding]] = [download, *obstacles]
             await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
-            if obstacle.done() and not download.cancelled():
-                self._obstacle = None
-                raise _ObstacleError(obstacle.result())
+            for obstacle in obstacles:
+                if obstacle.done() and not download.cancelled():
+                    obstacles.remove(obstacle)
+                    raise _ObstacleError(obstacle.result())
         await asyncio.wait([download])
         if self._download is download:
             self._download = None
@@ -310,16 +324,20 @@ class Installer:
         self._archive = outcome
         return outcome
 
-    async def _download_and_compile(self, request: _Request, obstacle: Future[Finding]) -> _Archive:
+    async def _download_and_compile(
+        self, request: _Request, queued: Future[Finding], obstacle: Future[Finding]
+    ) -> _Archive:
         def note(finding: Finding) -> None:
             if not obstacle.done():  # pip runs a second time if the versions of the extras do not fit
                 obstacle.set_result(finding)
 
-        archive = await _download_in_turn(request, note)
-        if archive.modules and self.compile_ahead is not None:
+        archive = await _download_in_turn(request, partial(queued.set_result, _QUEUED), note)
+        size = sum(map(len, archive.modules.values()))
+        has_room = size + sum(self._compilations.values()) <= MAX_INSTALL_BYTES
+        if size and has_room and self.compile_ahead is not None:
             task = asyncio.create_task(self.compile_ahead(archive.modules), context=contextvars.Context())
-            self._compilations.add(task)
-            task.add_done_callback(self._compilations.discard)
+            self._compilations[task] = size
+            task.add_done_callback(self._compilations.pop)
         archive.modules = {}
         return archive
 
@@ -414,11 +432,15 @@ def _advice_on_versions(finding: Finding, pinned: Collection[str]) -> str:
     return ""
 
 
-async def _download_in_turn(request: _Request, on_obstacle: Callable[[Finding], object]) -> _Archive:
+async def _download_in_turn(
+    request: _Request, on_queued: Callable[[], object], on_obstacle: Callable[[Finding], object]
+) -> _Archive:
     with contextlib.suppress(NotCachedError):
         return await _cache_reads.run(
             request.account, partial(_archive_or_refusal, request, cached_index_wheels)
         )
+    if _downloads.is_busy(request.account):
+        on_queued()
     stop: Future[None] = Future()
     fetch = partial(fetch_index_wheels, on_obstacle=on_obstacle, stop=stop)
     try:

@@ -153,7 +153,12 @@ class Launcher:
         calls = trace_calls(options)
         guest = GuestProtocol(self.modes, served_account(node))
         first = await self._first_request(guest, options, resumed, renewed=origin.renewed)
+        late_files = {}
         if resumed is not None:
+            files = cast("dict[str, bytes]", first["files"])
+            if sum(map(len, files.values())) >= LARGE_UPLOAD_BYTES:  # it has yet to state its version
+                late_files = files
+                first["files"] = {}
             program = plain = await node.sessions.program(resumed, limits)
         else:
             program = plain = await snippet_runner_for(node, options)
@@ -215,6 +220,7 @@ class Launcher:
             call_place=self._call_place,
             installer=installer,
             upload_seconds=upload.seconds if upload and upload.size >= LARGE_UPLOAD_BYTES else 0.0,
+            late_files=late_files,
             may_lack_modules=start is not None,
         )
 

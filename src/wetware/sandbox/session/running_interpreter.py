@@ -32,7 +32,7 @@ from wetware.sandbox.step_limits import MIN_CPU_BETWEEN_STEPS
 from wetware.sandbox.tracing import traced_snippet
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
     from wetware.base.snippet_request import Request
     from wetware.sandbox.call_places import CallPlace
@@ -87,6 +87,7 @@ class RunningInterpreter:
         installer: Serves its pip.
         listener: Its owner, if it has one.
         upload_seconds: `Upload.seconds` of its first request, if that was large.
+        late_files: The large input files of a resumed session, until its start-up sends them.
         is_ready: Whether its start-up is complete.
         may_lack_modules: Whether native modules may have been installed that it does not have.
         connections_made: The number of its commands and file operations so far.
@@ -104,6 +105,7 @@ class RunningInterpreter:
     installer: Installer | None
     listener: Listener | None = None
     upload_seconds: float = 0.0
+    late_files: Mapping[str, bytes] = field(default_factory=dict)
     is_ready: bool = False
     may_lack_modules: bool = False
     connections_made: int = 0
@@ -156,9 +158,20 @@ class RunningInterpreter:
                         await self.listener.on_started(self)
                     if self.upload_seconds and self.steps.ended is None:  # the node copies the files
                         await self.wait_for_files()
-                    self.is_ready = True
+                    try:
+                        await self._send_late_files(seconds)
+                    finally:  # the session stays usable if they are refused
+                        self.is_ready = True
                 finally:
                     self.watch_cpu()
+
+    async def _send_late_files(self, seconds: float) -> None:
+        files = self.late_files
+        self.late_files = {}
+        if files and self.steps.ended is None:
+            upload, message = await self.guest.encode({"source": "", "name": "<start>", "files": files})
+            if upload is None or (await self.steps.upload(upload, seconds)).ok:
+                await self.steps.run(message, seconds, None)
 
     async def keep_files(self, start: SavedSession | None) -> CurrentFiles:
         """Make the files outlive the process. See `Sessions.keep_files`."""

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.errors import BrokenError, SandboxBusyError, WetwareError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import UnreadFiles, unread_files
 from wetware.sandbox.run import apply_output_limit
 
 if TYPE_CHECKING:
@@ -108,5 +109,5 @@ def _joined(earlier: Result, last: Result, max_output: int) -> Result:
         stderr_bytes=bytes(errors),
         reason=last.reason if last.exit_code is None else reason,
         display=(*earlier.display, *last.display),
-        files={**earlier.files, **last.files},
+        files=UnreadFiles({**unread_files(earlier), **unread_files(last)}),
     )

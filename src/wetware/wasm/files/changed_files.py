@@ -8,6 +8,7 @@ once for all of its names, and at the process's expense.
 
 from __future__ import annotations
 
+import sys
 from bisect import bisect_right
 from typing import TYPE_CHECKING
 
@@ -86,6 +87,8 @@ class ChangedFiles:
                 node.folder_inode, node.name = further.pop()
             if not further:
                 del self._further[node]
+            elif sys.getsizeof(further) > 256 + 160 * len(further):  # its spare capacity is not charged
+                self._further[node] = {*further}
         else:
             node.name = ""
             if not is_moved:

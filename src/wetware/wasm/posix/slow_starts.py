@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 __all__ = ["NOTICE", "explain_if_slow"]
 
 NOTICE: Final = (
-    "python: waiting while the node compiles and links the installed native modules; this happens once, "
-    "can take a minute, and continues after a timeout"
+    "python: waiting while the node compiles and links the installed native modules; the first time, "
+    "this can take a minute, and it continues after a timeout"
 )
 NOTICE_DELAY_SECONDS: Final = 0.8
 """Less than the shortest usual timeout, and more than cached modules need."""

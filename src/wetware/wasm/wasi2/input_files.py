@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["put_file", "receive_files"]
 
+MAX_FILES: Final = 1 << 20
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
 
 
@@ -66,6 +67,8 @@ def _end_if_refused(refusal: str) -> None:
 def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
     memory, files = caller.handles.memory, list[InitialFile]()
     held, refusal = 0, ""
+    if count > MAX_FILES:  # or discarding empty files could take minutes, in one call
+        raise trap(f"a request has {count} files (maximum {MAX_FILES})")
     for _ in range(count):
         name_size, size = FILE_HEADER.unpack(bytes((yield from _reading(caller, FILE_HEADER.size))))
         held += ENTRY_BYTES + 4 * name_size + size
