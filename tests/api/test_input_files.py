@@ -149,6 +149,6 @@ async def test_resumed_session_takes_a_large_file_without_its_memory(node):
     limits = {"memory": 128 * MIB}
     async with node.interpreter(limits=limits, values={"kept": 1}) as python:
         saved = await python.save()
-    async with node.interpreter(resume=saved, limits=limits, files={"a": DATA * 10}) as python:
+    async with node.interpreter(start=saved, limits=limits, files={"a": DATA * 10}) as python:
         result = await python.run("import os; kept, os.path.getsize('a')")
     assert (list(result.value), result.files) == ([1, 10 * len(DATA)], {})

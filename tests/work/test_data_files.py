@@ -6,6 +6,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Cluster, Node
+from wetware.base.data_file_names import DATA_FILE_PREFIX
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
@@ -75,6 +76,14 @@ async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
     await add_as_guest(node, jobs, source=ADD_CODE_OF_EVERY_KIND)
     done = (await results(jobs))["k"]
     assert (done.stdout, done.value) == ("", [[], 1, 2, 3, "import sys; print('ran')"]), done.stderr
+
+
+@pytest.mark.slow
+async def test_data_file_is_not_imported_while_a_typed_value_is_built(node):
+    values = {"item": pytest.importorskip("numpy").arange(3)}
+    for prefix, printed in ("", "ran\n"), (DATA_FILE_PREFIX, ""):
+        result = await node.run("0", values=values, files={f"{prefix}numpy.py": "print('ran')"}, typed=True)
+        assert result.stdout == printed
 
 
 @pytest.mark.slow
