@@ -47,7 +47,7 @@ async def test_workers_get_packaged_code_only_if_they_can_run_it(tmp_path, monke
             closing(Engine(interpreted=obstacle == "interpreted")) as engine,
             closing(engine.compile(module)) as code,
         ):
-            codes = {Cid.of(component): None, Cid.of(module): code}
+            codes = [(Cid.of(component), None), (Cid.of(module), code)]
             files = await node._parts[3].worker_code_cache._open_cached_worker_code(codes, engine)
     for file in files:
         file.close()
