@@ -146,7 +146,7 @@ async def test_node_without_uploads_gets_text_and_refuses_what_would_end_it(node
 
 @pytest.mark.slow
 async def test_resumed_session_takes_a_large_file_without_its_memory(node):
-    limits = {"memory": 128 * MIB}
+    limits = {"memory": 128 * MIB, "files": 64 * MIB}
     async with node.interpreter(limits=limits, values={"kept": 1}) as python:
         saved = await python.save()
     async with node.interpreter(start=saved, limits=limits, files={"a": DATA * 10}) as python:

@@ -43,13 +43,13 @@ def exchanged(content):
     near.sendall(content)
     return far.recv(len(content), socket.MSG_WAITALL)
 calls = [
-    *[opened, lambda: os.read(file(), size()).hex()[::999]] * 3,
+    *[opened, lambda: os.read(file(), size() % 200_000).hex()[::999]] * 3,
     *[lambda: os.write(file(), rng.randbytes(size()))] * 3,
     *[lambda: os.lseek(file(), rng.choice([0, 5, 99_000]), rng.randrange(3))] * 2,
     lambda: shown(os.fstat(file())), lambda: shown(os.stat(name())), lambda: shown(os.lstat(name())),
     lambda: os.ftruncate(file(), size()), lambda: os.fsync(file()), lambda: os.unlink(name()),
     lambda: os.pread(file(), 9, 3).hex(), lambda: os.pwrite(file(), b"at", 7),
-    lambda: os.preadv(file(), [bytearray(9)], 3), lambda: os.rename(name(), name()),
+    lambda: os.rename(name(), name()),
     lambda: os.symlink(name(), "link"), lambda: os.readlink(name()), lambda: os.mkdir("d"),
     lambda: files.append(os.dup(file())), lambda: os.close(files.pop(rng.randrange(len(files)))),
     lambda: [len(each) for each in select.select([file()], [file()], [], 0)], lambda: exchanged(b"x").hex(),

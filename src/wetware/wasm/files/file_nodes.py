@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -180,10 +179,6 @@ class Node:
                 self.content = dict(self.content.items())
         elif sys.getsizeof(self.content) > 128 + count + count // 4:
             self.content = bytearray(self.content)
-
-    def touch(self) -> None:
-        """Record that the content was modified now."""
-        self.modified = self.changed = time.time_ns()
 
 
 class OpenFile:

@@ -381,7 +381,7 @@ class FileTree(TreeLocks):
                 raise FileError(abi.EISDIR)
             if node.kind == abi.FILETYPE_REGULAR:
                 check_writable(node)
-                if flags & TRUNCATE:
+                if flags & TRUNCATE and not created:
                     self._storage.resize(node, 0)
         opened = OpenFile(node, above, reads=read, writes=write, created=created)
         # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.
@@ -410,13 +410,15 @@ class FileTree(TreeLocks):
     def add_open_file(self, opened: OpenFile) -> int:
         """Return a new descriptor for an open file."""
         self._check_free_descriptor()
-        self._storage.charge(_ancestor_bytes(opened))
+        if len(opened.above) > _FREE_ANCESTORS:
+            self._storage.charge(_ancestor_bytes(opened))
         number = self._next
         self._next += 1
         self._open[number], opened.user = opened, self.user
         if opened.node.space.writable:  # a read-only node is shared by processes, and never freed
             opened.node.users += 1
-        self.pipes.count(opened, 1)
+        if opened.node.kind == FILETYPE_FIFO:
+            self.pipes.count(opened, 1)
         return number
 
     def get_open_file(self, descriptor: int) -> OpenFile:
@@ -425,12 +427,17 @@ class FileTree(TreeLocks):
 
     def close(self, descriptor: int) -> None:
         if descriptor not in self.roots and (opened := self._open.pop(descriptor, None)):
-            self._unlock_ranges(opened)
-            self._storage.charge(-_ancestor_bytes(opened))
-            self.pipes.count(opened, -1)
-            if (node := opened.node).space.writable:
+            node = opened.node
+            if self._ranges:
+                self._unlock_ranges(opened)
+            if len(opened.above) > _FREE_ANCESTORS:
+                self._storage.charge(-_ancestor_bytes(opened))
+            if node.kind == FILETYPE_FIFO:
+                self.pipes.count(opened, -1)
+            if node.space.writable:
                 node.users -= 1
-                self._storage.free_if_unused(node)
+                if not node.names:
+                    self._storage.free_if_unused(node)
 
     def stat(self, descriptor: int) -> Stat:
         return self._open[descriptor].node.stat()
@@ -441,7 +448,7 @@ class FileTree(TreeLocks):
     # --- content
     def _accessible_file_node(self, descriptor: int, *, writes: bool = False) -> Node:
         found = self._open[descriptor]
-        if found.node.is_folder:
+        if found.node.kind == abi.FILETYPE_DIRECTORY:
             raise FileError(abi.EISDIR)
         if found.node.kind == FILETYPE_FIFO:  # it has only streams
             raise FileError(abi.ESPIPE)
@@ -463,10 +470,12 @@ class FileTree(TreeLocks):
         node = self._accessible_file_node(descriptor, writes=True)
         if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
             return len(content)
+        size = len(node.content)
         end = offset + len(content)
-        if offset > len(node.content):
+        if offset > size:
             self._storage.resize(node, offset)
-        self._storage.prepare_write(node, max(0, end - len(node.content)), offset, end)
+            size = offset
+        self._storage.prepare_write(node, end - size if end > size else 0, offset, end)
         node.write(offset, content)
         return len(content)
 
@@ -620,4 +629,4 @@ class FileTree(TreeLocks):
 
 def _ancestor_bytes(opened: OpenFile) -> int:
     """Return the charge for the folders that an open file keeps alive, even after they are removed."""
-    return max(0, len(opened.above) - _FREE_ANCESTORS) * ENTRY_BYTES
+    return (len(opened.above) - _FREE_ANCESTORS) * ENTRY_BYTES

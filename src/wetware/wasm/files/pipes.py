@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.buffers import copy_range
-from wetware.wasm.files.file_types import FILETYPE_FIFO, FileUser
+from wetware.wasm.files.file_types import FileUser
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -47,9 +47,8 @@ class Pipes:
         self.unwatched: set[Node] = set()
 
     def count(self, opened: OpenFile, change: int) -> None:
-        """Record that a pipe's end was opened (1) or closed (-1). Other kinds of file are ignored."""
-        if (node := opened.node).kind != FILETYPE_FIFO:
-            return
+        """Record that a pipe's end was opened (1) or closed (-1)."""
+        node = opened.node
         readers, writers = self._ends.setdefault(node, (set(), set()))
         for ends, belongs in ((readers, opened.reads), (writers, opened.writes)):
             if belongs:

@@ -44,7 +44,7 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
     while parts:
         part = parts.pop()
         folder = above[-1]
-        if not folder.is_folder:
+        if folder.kind != abi.FILETYPE_DIRECTORY:
             raise FileError(abi.ENOTDIR)
         if part in ("", "."):
             continue

@@ -49,6 +49,8 @@ def _target_of(node: Node) -> str:
 
 def _entry_bytes(name: str, node: Node) -> int:
     text = name + _target_of(node)
+    if len(text) <= _INCLUDED_TEXT_BYTES // 4:
+        return ENTRY_BYTES
     size = len(text) if text.isascii() else 4 * len(text)  # one character can widen all others
     return ENTRY_BYTES + max(0, size - _INCLUDED_TEXT_BYTES)
 
@@ -173,7 +175,7 @@ class TreeStorage:
         return node
 
     def _touch(self, node: Node) -> None:
-        node.touch()
+        node.modified = node.changed = time.time_ns()
         self.changed.possible = True
 
     def touch_status(self, node: Node) -> None:
@@ -211,8 +213,9 @@ class TreeStorage:
             raise FileError(abi.ENOSPC)
         if node in self.changed.unsent:
             self.changed.preserve(node)
-        self._grow(more)
-        space.used += more
+        if more:
+            self._grow(more)
+            space.used += more
         if self.journal is not None:
             self.journal.edit(node, start, end)
         self.changed.note_write(node)

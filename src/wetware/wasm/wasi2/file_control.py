@@ -82,6 +82,17 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
     files, number = at.files, at.number
     files.user = caller.handles.user
     match command.split(" ", 4):
+        case ["lock" | "test" as name, kind, start, length]:  # first, because each SQL statement has several
+            wanted = (
+                _parse_hex_number(kind, UNLOCKED),
+                _parse_hex_number(start, _MAX_OFFSET),
+                _parse_hex_number(length, _MAX_OFFSET),
+            )
+            if name == "test":
+                return str(files.conflicting_lock(number, *wanted))
+            if wanted[0] != UNLOCKED and _REQUIRED_ACCESS_BY_LOCK[wanted[0]] not in at.flags:
+                raise FileError(abi.EBADF)
+            files.lock_range(number, *wanted)
         case ["chmod", mode]:
             files.set_mode(number, _parse_hex_number(mode, 0o7777), path)
         case ["created", mode]:
@@ -110,17 +121,6 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             return str(caller.subprocess_handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
-        case ["lock" | "test" as name, kind, start, length]:
-            wanted = (
-                _parse_hex_number(kind, UNLOCKED),
-                _parse_hex_number(start, _MAX_OFFSET),
-                _parse_hex_number(length, _MAX_OFFSET),
-            )
-            if name == "test":
-                return str(files.conflicting_lock(number, *wanted))
-            if wanted[0] != UNLOCKED and _REQUIRED_ACCESS_BY_LOCK[wanted[0]] not in at.flags:
-                raise FileError(abi.EBADF)
-            files.lock_range(number, *wanted)
         case ["list-mounts"]:
             caller.subprocess_handler("list_mounts")(caller)
         case ["blocking", value]:

@@ -303,9 +303,9 @@ def stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     Each optional timestamp is preceded by a 1, which means that the timestamp is present.
     """
     kind = TYPE_NUMBERS.get(found.filetype, 0)
-    accessed = _time_of(found.accessed)
     modified = _time_of(found.modified)
-    changed = _time_of(found.changed)
+    accessed = modified if found.accessed == found.modified else _time_of(found.accessed)
+    changed = modified if found.changed == found.modified else _time_of(found.changed)
     return kind, found.links, found.size, 1, *accessed, 1, *modified, 1, *changed
 
 
