@@ -1,7 +1,11 @@
 """A snippet imports a newly installed native module, and keeps its variables."""
 
 import asyncio
+import errno
+import math
+import os
 import secrets
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -25,9 +29,14 @@ from tiny_wheels import make_wheel
 
 from wetware import Dir
 from wetware.agents.async_session import AsyncSession
-from wetware.errors import BrokenError, LimitError
+from wetware.errors import BrokenError, LimitError, WetwareError
+from wetware.host.process import Process
+from wetware.kept.node.ledger_place import LedgerPlace
 from wetware.process.reasons import Limit
+from wetware.sandbox.session import module_links
+from wetware.sandbox.session.owner import SessionOwner
 from wetware.sandbox.session.step_parts import MAX_LINKS_PER_STEP
+from wetware.sandbox.snapshots import paid_links
 from wetware.sandbox.snapshots.session_store import SessionStore
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.python import added_modules, data_package
@@ -50,12 +59,39 @@ async def unpack_library(session, name, content):
 
 
 async def check_both(session, number=1):
-    result = await session.run(BOTH)
+    result = await session.run(BOTH, timeout=900)
     assert (result.stdout, result.stderr, result.value) == ("42\n", "", number)
 
 
 def library(fields="", static_bytes=16):
     return wat_to_wasm(f"(module (@dylink.0 (mem-info (memory {static_bytes} 2))) {fields})".encode())
+
+
+@pytest.fixture(autouse=True)
+def no_notice(monkeypatch):
+    """Whether a link is slow enough for its notice depends on the machine."""
+    monkeypatch.setattr(module_links, "NOTICE_SECONDS", math.inf)
+
+
+@pytest.fixture
+def slow_compiler(monkeypatch, no_notice):
+    """Delays all links until `finish` is set, and gives the notice at once."""
+    compiler = SimpleNamespace(begun=asyncio.Event(), finish=asyncio.Event(), calls=0, cancelled=0)
+    original = paid_links.with_new_modules
+
+    async def delayed(*arguments):
+        compiler.calls += 1
+        compiler.begun.set()
+        try:
+            await compiler.finish.wait()
+        except asyncio.CancelledError:
+            compiler.cancelled += 1
+            raise
+        return await original(*arguments)
+
+    monkeypatch.setattr(paid_links, "with_new_modules", delayed)
+    monkeypatch.setattr(module_links, "NOTICE_SECONDS", 0)
+    return compiler
 
 
 @pytest.fixture
@@ -118,7 +154,11 @@ async def test_parts_of_a_cell_share_its_line_numbers_syntax_check_and_limits(no
         change = f"open('{SITE}/{{0}}.dist-info/RECORD', 'w').write('{{0}}.so,,')\n%pip list -q".format
         for name in "a", "b":
             await session.files.write(f"{SITE}/{name}.dist-info/WHEEL", TAG)
-        loud = await session.run(f"print('x' * 3000); {change('a')}\nprint('y' * 3000)")
+        streamed = []
+        loud = await session.run(
+            f"print('x' * 3000); {change('a')}\nprint('y' * 3000)", on_output=streamed.append
+        )
+        assert len("".join(streamed)) == 5000
         assert (loud.reason.which, len(loud.stdout + loud.stderr)) == ("output", 5000)
         await session.files.write(f"{SITE}/c.dist-info/WHEEL", TAG)
         slow = f"import time; time.sleep(5); {change('c')}\ntime.sleep(5)"
@@ -309,8 +349,7 @@ async def test_module_that_cannot_be_added_costs_nothing_and_says_why(node, link
 async def test_added_modules_are_bounded_by_the_memory_limit_and_in_size_and_are_charged(
     node, module, monkeypatch
 ):
-    async with node.interpreter(limits={"memory": "128MiB", "total_cpu": 900}) as session:
-        session.supervise()
+    async with node.interpreter(limits={"memory": "128MiB", "total_memory": "1GiB"}) as session:
         await session.run(f"{REMEMBER}; large = bytearray(55 << 20)")
         await unpack(session, library(static_bytes=30 << 20))
         assert "which its limit of 128" in (await session.run(USE)).stderr
@@ -320,6 +359,7 @@ async def test_added_modules_are_bounded_by_the_memory_limit_and_in_size_and_are
             assert "the session has linked more than" in (await session.run(USE)).stderr
         (budget,), own = steps_of(session).process.fiber.budgets, steps_of(session).process.usage.cpu
         assert budget.spent / 1e9 > own + 0.1
+        await unpack(session, module)
         await check_both(session)
 
 
@@ -402,3 +442,218 @@ async def test_session_sleeps_with_its_variables_if_no_new_process_can_start(nod
             with pytest.raises(BrokenError, match=r"the node is full.*send it again"):
                 await session.run(BOTH)
         await check_both(session)
+
+
+async def test_snippet_waits_for_the_compiler_only_within_its_timeout_and_says_so(
+    node, module, slow_compiler
+):
+    async with node.interpreter() as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        streamed = []
+        first = await session.run("next(numbers)", timeout=3, on_output=streamed.append)
+        assert (first.value, first.stderr.count("note: waiting"), streamed) == (1, 1, [first.stderr])
+        assert "still being compiled. Run the import again" in (await session.run(USE, timeout=3)).stderr
+        later = await session.run("next(numbers)  # no import", timeout=math.inf)
+        assert (later.value, later.stderr, slow_compiler.calls) == (2, "", 1)
+        slow_compiler.finish.set()
+        assert (await session.run(BOTH, timeout=900)).value == 3
+
+
+async def test_cancelled_wait_delays_no_later_snippet_and_the_link_ends_with_the_session(
+    node, module, slow_compiler
+):
+    async with node.interpreter(**LONG) as session:
+        await unpack(session, module)
+        waiting = asyncio.create_task(session.run(USE))
+        await slow_compiler.begun.wait()
+        waiting.cancel()
+        await asyncio.wait([waiting])
+        assert ((await session.run("1 + 1")).value, slow_compiler.cancelled) == (2, 0)
+    assert (slow_compiler.calls, slow_compiler.cancelled) == (1, 1)
+
+
+async def test_kept_sandbox_streams_the_notice_while_it_waits(tmp_path, module, slow_compiler):
+    def receive(_stream, part):
+        streamed.append(part)
+        slow_compiler.finish.set()
+
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster))
+        await unpack(box, module)
+        streamed = []
+        result = await box.run(USE, timeout=900, on_output=receive)
+        assert (result.stdout, result.stderr[:13]) == ("42\n", "note: waiting")
+        assert streamed == [result.stderr_bytes, b"42\n"]
+
+
+async def test_failed_link_is_not_repeated_and_a_session_has_few_links(node, monkeypatch):
+    async def counted(*arguments):
+        attempts.append(arguments)
+        return await original(*arguments)
+
+    attempts = []
+    original = added_modules._linked
+    monkeypatch.setattr(added_modules, "_linked", counted)
+    monkeypatch.setattr(module_links, "MAX_LINKS", 2)
+    async with node.interpreter(**LONG) as session:
+        await unpack(session, library('(import "env" "no_such_function" (func))'))
+        for is_first in (True, False):
+            attempts.clear()
+            assert "needs no_such_function" in (await session.run(USE)).stderr
+            assert bool(attempts) == is_first
+        assert "has tried to link modules 2 times" in (await session.run(USE)).stderr
+
+
+async def test_supervised_session_cannot_renew_its_cpu_time_by_a_link(node, module):
+    async with node.interpreter(limits={"total_cpu": 900}) as session:
+        session.supervise()
+        await unpack(session, module)
+        assert "would reset the session's limits" in (await session.run(USE)).stderr
+
+
+@MODES
+@pytest.mark.parametrize("traps", [False, True], ids=["linked", "moved back"])
+async def test_new_process_pays_for_the_memory_that_it_takes_over(node, module, isolation, traps):
+    async with node.interpreter(limits={"total_memory": "1GiB"}, isolation=isolation, **LONG) as session:
+        former = steps_of(session).process
+        await session.run("large = b'x' * (150 << 20)")
+        await unpack(session, library("(func $start unreachable) (start $start)") if traps else module)
+        assert (await session.run(USE)).ok != traps
+        process = steps_of(session).process
+        assert process is not former
+        assert process.fiber.budgets[0].held > 150 << 20
+
+
+async def test_link_is_refused_if_a_copy_of_the_memory_does_not_fit(node, module):
+    async with node.interpreter(limits={"total_memory": "300MiB"}, **LONG) as session:
+        await session.run("large = b'x' * (150 << 20)")
+        await unpack(session, module)
+        assert "the limit `total_memory` of 300" in (await session.run(USE)).stderr
+        assert (await session.run("len(large) >> 20")).value == 150
+
+
+async def test_concurrent_links_of_one_snapshot_are_charged_once(node, slow_compiler):
+    async with node.interpreter(limits={"total_memory": "1GiB"}) as session:
+        await session.run("large = b'x' * (50 << 20)")
+        process = steps_of(session).process
+        saved = await session._owner.running.snapshot()
+        held = process.fiber.budgets[0].held
+        links = [asyncio.create_task(node.sessions.with_new_modules(process, saved)) for _ in range(3)]
+        await slow_compiler.begun.wait()
+        assert 50 << 20 < process.fiber.budgets[0].held - held < 100 << 20
+        slow_compiler.finish.set()
+        assert await asyncio.gather(*links) == [None] * 3
+
+
+@pytest.mark.parametrize("begins", ["before the move", "during the move"])
+async def test_outage_of_the_store_during_a_link_keeps_the_variables(tmp_path, module, monkeypatch, begins):
+    async def fail(*_arguments):
+        raise BrokenError("no quorum")
+
+    async def begin_outage(*arguments):
+        outage.setattr(LedgerPlace, "check", fail)
+        outage.setattr(LedgerPlace, "store", fail)
+        return await original(*arguments)
+
+    target = (
+        (paid_links, "with_new_modules") if begins == "before the move" else (SessionOwner, "_move_to_linked")
+    )
+    original = getattr(*target)
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster), REMEMBER)
+        await unpack(box, module)
+        with monkeypatch.context() as outage:
+            outage.setattr(*target, begin_outage)
+            with pytest.raises(WetwareError, match="no quorum"):
+                await box.run(USE, timeout=900)
+        await check_both(box)
+        assert box.notice == "" or box.notice.startswith("The sandbox cannot be saved")
+
+
+@pytest.mark.parametrize("step", ["link", "start"])
+async def test_error_of_the_operating_system_only_delays_the_link(node, module, monkeypatch, step):
+    async def fail_once(*_arguments, **_options):
+        patch.undo()
+        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+
+    async with node.interpreter(**LONG) as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        with monkeypatch.context() as patch:
+            patch.setattr(
+                *(paid_links, "with_new_modules") if step == "link" else (node, "spawn_sandbox"), fail_once
+            )
+            assert "Too many open files" in (await session.run(USE)).stderr
+        await check_both(session)
+
+
+async def test_new_process_is_ready_to_be_saved_even_if_its_snippet_is_cancelled(node, module, monkeypatch):
+    spawn = node.spawn_sandbox
+
+    async def cancel_and_spawn(*arguments, **options):
+        running.cancel()
+        return await spawn(*arguments, **options)
+
+    async with node.interpreter(**LONG) as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        monkeypatch.setattr(node, "spawn_sandbox", cancel_and_spawn)
+        running = asyncio.create_task(session.run(USE))
+        await asyncio.wait([running])
+        assert (running.cancelled(), session._owner.running.is_ready) == (True, True)
+        await check_both(session)
+
+
+async def test_constant_use_of_the_files_delays_the_link_and_no_link_holds_the_lock(
+    node, module, monkeypatch
+):
+    link = paid_links.with_new_modules
+
+    async def write_while_compiling(*arguments):
+        assert not session._owner.lock.locked()
+        await session.files.write("note", "")
+        return await link(*arguments)
+
+    async with node.interpreter(**LONG) as session:
+        await session.run(REMEMBER)
+        await unpack(session, module)
+        with monkeypatch.context() as patch:
+            patch.setattr(paid_links, "with_new_modules", write_while_compiling)
+            assert "keep using its files" in (await session.run(USE)).stderr
+        await check_both(session)
+
+
+async def test_wait_for_a_cpu_in_one_part_does_not_shorten_the_next(tmp_path, module, monkeypatch):
+    async with kept_cluster(tmp_path) as cluster:
+        box = await new_sandbox(await sandboxes_of(cluster))
+        await box.files.write(f"{SITE}/a.dist-info/WHEEL", TAG)
+        install = f"open('{SITE}/a.dist-info/RECORD', 'w').write('a.so,,')\n%pip --version"
+        monkeypatch.setattr(Process, "wants_core", property(lambda _: True))  # so sleeping stands for waiting
+        result = await box.run(f"from time import sleep; sleep(10); {install}\nsleep(0.5); 1", timeout=10)
+        assert result.value == 1, result.reason
+
+
+async def test_uncaught_exception_of_an_added_module_is_named(node, python_extension):
+    async with node.interpreter(**LONG) as session:
+        await unpack_library(session, THROWING, python_extension("_throwing").read_bytes())
+        result = await session.run("import _throwing; _throwing.uncaught('own')")
+        assert "uncaught C++ exception 8OwnError" in str(result.reason)
+
+
+async def test_last_part_of_a_cell_gives_its_own_value(node):
+    async with node.interpreter() as session:
+        result = await session.run("%pip --version\n'x' * 100_000")
+        assert result.value == "x" * 100_000
+
+
+async def test_fork_without_installed_packages_does_not_look_for_modules(node):
+    async with node.interpreter() as session, (await session.fork())[0] as fork:
+        assert not fork._owner.running.may_link("import json")
+
+
+async def test_module_that_the_node_does_not_accept_is_not_promised_for_the_next_snippet(node, module):
+    async with node.interpreter() as session:
+        await unpack_library(session, "a b/_area.cpython-314-wasm32-wasi.so", module)
+        result = await session.run("__import__('a b._area')")
+        assert "Import it in a `python` command" in result.stderr

@@ -208,6 +208,16 @@ async def test_background_compilation_trusts_only_the_standard_interpreter(
     assert asked == [(limits.memory_bytes, limits.cpu_seconds, folder == "linked")]
 
 
+async def test_interpreter_that_is_not_on_disk_leaves_no_task_and_no_empty_cache(node, monkeypatch):
+    codes = node._parts[3].worker_code_cache
+    cid = Cid.of(b"of one session")
+    monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 0)
+    monkeypatch.setitem(codes._code_by_cid, "other", None)
+    codes._compile_in_background(SimpleNamespace(cid=cid, parts=SimpleNamespace(code=cid)))
+    await codes._background_compilations[cid]
+    assert (codes._background_compilations, list(codes._code_by_cid)) == ({}, ["other"])
+
+
 async def test_background_compilation_leaves_no_lock_of_a_removed_interpreter(monkeypatch, tmp_path):
     monkeypatch.setattr(runner, "cache_root", lambda: tmp_path)
     monkeypatch.setattr(runner, "read_compilation_units", str)

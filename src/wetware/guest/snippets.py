@@ -206,7 +206,7 @@ class SnippetRunner:
     def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
         names = self.module.__dict__
         if "may_link" in request or request.get("action") == "continue":
-            return step_parts.run(request, self._run_source, self._loop)
+            return step_parts.run(request, self._run_part, self._loop)
         if "action" in request:
             return _run_action(request)
         if "script" in request:
@@ -233,6 +233,10 @@ class SnippetRunner:
         if self.persistent and value is not None:
             names["_"] = value
         return self._value_fields(value)
+
+    def _run_part(self, request: dict[str, object]) -> dict[str, object]:
+        self._short_value = ""  # that of the previous part
+        return self._run_source(request)
 
     def _call_function(
         self, name: str, args: list[object], named: dict[str, object], has_typed_calls: bool

@@ -39,11 +39,14 @@ def run(fields: _Fields, run_part: Callable[[_Fields], _Fields], loop: GuestLoop
         _remaining[:] = [
             {"source": part, "name": request["name"], "cell": cell} for part in _parts_of(request)
         ]
+    elif "is_compiling" in request:
+        new_modules.note_compilation()
     else:
         new_modules.note_attempt(request.get("link_problem", ""), is_busy="is_busy" in request)
     while True:
-        if may_pause and _is_link_due(str(_remaining[0]["source"]), loop):
-            return {"paused": True}
+        source = str(_remaining[0]["source"])
+        if may_pause and _is_link_due(source, loop):
+            return {"paused": True, "has_import": new_modules.has_import(source)}
         reply = run_part(_remaining.pop(0))
         if not _remaining:
             return reply

@@ -40,7 +40,8 @@ def elapsed_cap(seconds: float) -> float:
 class RunClock:
     """Calls `on_expiry` once a process has had `seconds` from now, unless it is closed first.
 
-    A wait for the approval of a call on one of the objects in `granted` does not count either.
+    A wait for the approval of a call on one of the objects in `granted` does not count either. `on_sample`
+    gets the seconds that are left.
 
     Attributes:
         waited: The seconds that have not counted, as of the last sample.
@@ -52,7 +53,9 @@ class RunClock:
         seconds: float,
         on_expiry: Callable[[Limit], object],
         granted: Iterable[object] = (),
+        on_sample: Callable[[float], object] | None = None,
     ) -> None:
+        self._on_sample = on_sample
         self._process, self._seconds, self._on_expiry = process, seconds, on_expiry
         self._loop, self._approvals = asyncio.get_running_loop(), deciding(map(capability_of, granted))
         self._began = self._sampled = self._now()
@@ -76,6 +79,8 @@ class RunClock:
         self.waited = max(0.0, elapsed - cpu - self._asleep)
         # Without the CPU time, a guest could compute for free while one of its calls awaits approval.
         left = self._seconds - max(elapsed - self.waited, cpu if self._approvals else 0)
+        if self._on_sample is not None:
+            self._on_sample(left)
         if left <= 0:
             self._on_expiry(Limit(DEADLINE, self._seconds, self._seconds))
         elif elapsed >= elapsed_cap(self._seconds):
@@ -95,8 +100,13 @@ class RunClock:
         self._timer.cancel()
 
 
-async def own_time(process: Process, seconds: float, granted: Iterable[object] = ()) -> Limit:
+async def own_time(
+    process: Process,
+    seconds: float,
+    granted: Iterable[object] = (),
+    on_sample: Callable[[float], object] | None = None,
+) -> Limit:
     """Like `asyncio.sleep`, by a `RunClock`. Return the reason of its expiry."""
     expiry: asyncio.Queue[Limit] = asyncio.Queue()
-    with contextlib.closing(RunClock(process, seconds, expiry.put_nowait, granted)):
+    with contextlib.closing(RunClock(process, seconds, expiry.put_nowait, granted, on_sample)):
         return await expiry.get()

@@ -71,6 +71,8 @@ class StepMeter:
         # Only a client can be on a leash that waits for approval.
         self._granted = [each for each in map(capability_of, granted) if isinstance(each, Client)]
         self._in_own_time = in_own_time
+        self._sampled = 0.0  # the own time of the latest step that had to be timed
+        self._earlier_approvals = 0.0  # `_approval_seconds` at its start
 
     async def cpu_and_memory(self) -> tuple[float, int]:
         """Return the CPU time and the memory of the process, with its subprocesses."""
@@ -85,7 +87,20 @@ class StepMeter:
         """Limit a step. `on_expiry` gets the reason if that is not the deadline, but an overloaded node."""
         if self._in_own_time:
             return self._own_time_limit(seconds, self._granted, on_expiry)
+        if self._granted:
+            self._earlier_approvals = self._approval_seconds()
         return timeout_excluding_approval_waits(seconds, self._granted)
+
+    def counted_seconds(self, elapsed: float, cpu: float) -> float:
+        """Return how much of its `time_limit` the latest step has used, given its elapsed and CPU time."""
+        if self._in_own_time:  # a remote node does not report the time asleep
+            return min(elapsed, max(cpu, self._sampled))
+        return max(elapsed - (self._approval_seconds() - self._earlier_approvals), 0.0)
+
+    def _approval_seconds(self) -> float:
+        from wetware.capnp.rpc.membrane import deciding  # loads the RPC layer
+
+        return sum(each.seconds for each in deciding(self._granted))
 
     def grace(self, seconds: float) -> AbstractAsyncContextManager[asyncio.Timeout]:
         """Limit the wait for an interrupted snippet. A busy machine must not cost it its variables."""
@@ -98,11 +113,16 @@ class StepMeter:
     ) -> AbstractAsyncContextManager[asyncio.Timeout]:
         from wetware.sandbox import step_clock  # loads the RPC layer
 
+        self._sampled = 0.0
+
+        def note_sample(left: float) -> None:
+            self._sampled = seconds - left
+
         def sleep(left: float) -> Awaitable[Limit]:
             from wetware.host.run_clock import own_time  # likewise
 
             if self.local is not None:
-                return own_time(self.local, left, granted)
+                return own_time(self.local, left, granted, note_sample)
             return step_clock.remote_time(cast("SessionProcess", self.process).sandbox, left, granted)
 
         return step_clock.own_time_limit(sleep, seconds, on_expiry)

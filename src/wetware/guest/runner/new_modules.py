@@ -6,6 +6,7 @@ It only decides when to ask for a link (`guest/step_parts.py`). The host finds t
 from __future__ import annotations
 
 import os
+import re
 import sys
 from enum import Enum, auto
 from pathlib import Path
@@ -16,7 +17,17 @@ from wetware.guest.runner.site_packages import SITE_PACKAGES
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["UNLINKED", "is_due", "is_outdated", "look", "note_attempt", "note_failed_import", "note_session"]
+__all__ = [
+    "UNLINKED",
+    "has_import",
+    "is_due",
+    "is_outdated",
+    "look",
+    "note_attempt",
+    "note_compilation",
+    "note_failed_import",
+    "note_session",
+]
 
 _TOO_NEW: Final = (
     "it was installed while this snippet ran. Import it in the next snippet, which keeps the variables; if "
@@ -25,6 +36,10 @@ _TOO_NEW: Final = (
 _BUSY: Final = (
     "it cannot be added to this session yet, because {}. Then import it in a new snippet; or use it in a "
     "`python` command now"
+)
+_COMPILING: Final = (
+    "the newly installed modules are still being compiled. Run the import again: it waits for them, for at "
+    "most its timeout"
 )
 _FAILED: Final = (
     "the newly installed modules cannot be added to this session, because {}. If a package is at fault, "
@@ -38,7 +53,7 @@ class _Attempt(Enum):
 
     NEXT_SNIPPET = auto()
     NEXT_IMPORT = auto()
-    """Running work has prevented the last one. Asking before each snippet would slow down all of them."""
+    """The last one has met running work, or the compiler. Asking before each snippet would slow them all."""
 
 
 UNLINKED: Final[list[_Attempt]] = []
@@ -82,7 +97,7 @@ def _read_package(folder: Path) -> bool:
                 _note_upgrade(path.partition("/")[0].partition(".")[0])
             _versions[path] = version
             UNLINKED[:] = [_Attempt.NEXT_SNIPPET]
-            _problem[0] = ""
+            _problem[0] = _TOO_NEW
     return True
 
 
@@ -102,6 +117,11 @@ def is_outdated(name: str) -> bool:
     return package in _outdated and sys.modules.get(package) is _outdated[package]
 
 
+def has_import(source: str) -> bool:
+    """Return whether a source may have an import statement."""
+    return re.search(r"(?m)(?:^|[;:])[ \t]*(?:from[ \t]+[\w.]+[ \t]+)?import\b", source) is not None
+
+
 def is_due(source: str) -> bool:
     """Return whether to ask for a link before this source runs."""
     return _Attempt.NEXT_SNIPPET in UNLINKED or "import" in source
@@ -113,10 +133,16 @@ def note_attempt(problem: str, *, is_busy: bool) -> None:
     _problem[0] = problem and (_BUSY if is_busy else _FAILED).format(problem)
 
 
+def note_compilation() -> None:
+    """Record that the host has stopped waiting for the modules, and still compiles them."""
+    UNLINKED[:] = [_Attempt.NEXT_IMPORT]
+    _problem[0] = _COMPILING
+
+
 def note_failed_import(path: str) -> str:
-    """Ask for another link, and return why a module is missing; or "" if no link would add it."""
+    """Ask for another link, and return why a module is missing; or "" if a link has not added it."""
     look()
     if path not in _versions:
         return ""
     UNLINKED[:] = [_Attempt.NEXT_SNIPPET]
-    return _problem[0] or _TOO_NEW
+    return _problem[0]

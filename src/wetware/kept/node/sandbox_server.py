@@ -440,6 +440,7 @@ class _OutputRelay(wire.OutputSink_Server):
             for number, whole in enumerate((earlier.stdout_bytes, earlier.stderr_bytes)):
                 self._unsent[number].extend(whole[self._passed[number] :])
                 self._passed[number] = len(whole)
+            self._begin_sending()
 
         def pass_on() -> None:
             for number, stream in enumerate(
@@ -452,14 +453,17 @@ class _OutputRelay(wire.OutputSink_Server):
                 self._unsent[number].extend(part)
                 passed[number] += len(part)
                 self._passed[number] += len(part)
-            if any(self._unsent):
-                self._sending = self._sending or asyncio.create_task(self._send())
+            self._begin_sending()
 
         steps.streams.on_wait = pass_on if self._sink else None
         try:
             yield
         finally:
             steps.streams.on_wait = None
+
+    def _begin_sending(self) -> None:
+        if any(self._unsent):
+            self._sending = self._sending or asyncio.create_task(self._send())
 
     async def _send(self) -> None:
         with contextlib.suppress(WetwareError):  # nothing more is sent, and the outcome has the rest

@@ -221,7 +221,7 @@ class Launcher:
             installer=installer,
             upload_seconds=upload.seconds if upload and upload.size >= LARGE_UPLOAD_BYTES else 0.0,
             late_files=late_files,
-            may_lack_modules=start is not None,
+            may_lack_modules=start is not None and start.may_have_modules,
         )
 
     async def _first_request(

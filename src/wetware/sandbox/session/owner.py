@@ -32,6 +32,7 @@ from wetware.sandbox.old_guests import PACKAGES_SOURCE
 from wetware.sandbox.result import Result, replaced
 from wetware.sandbox.result_values import plain_field
 from wetware.sandbox.session.launcher import Launched, Origin
+from wetware.sandbox.session.module_links import Link, LinkWait, ModuleLinks
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
 from wetware.sandbox.session.step_parts import Follow, finish_step, unfollowed
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 __all__ = ["SessionOwner"]
 
 _MAX_ERROR_LENGTH: Final = 300
+_MAX_LINK_ATTEMPTS: Final = 3
 
 _log = logging.getLogger("wetware.sandbox")
 
@@ -88,6 +90,8 @@ class SessionOwner:
         self._files: CurrentFiles | None = None
         self._initial: SavedSession | None = None  # has the files until the process has them
         self._is_start_stored = True  # False while the place lacks the files that the process began with
+        self._links = ModuleLinks()
+        self._in_transit: SavedSession | None = None  # from a process's end for a link until the next start
 
     @property
     def running(self) -> RunningInterpreter:
@@ -121,10 +125,8 @@ class SessionOwner:
             raise
 
     async def _start_from(self, origin: Origin, *, is_stored: bool = True) -> None:
-        await self._adopt(await self._launch(origin), origin.losses, is_stored=is_stored)
-
-    async def _adopt(self, launched: Launched, losses: Sequence[Loss], *, is_stored: bool) -> None:
-        running, start = launched
+        running, start = await self._launch(origin)
+        losses = origin.losses
         # A name has no record of losses. Only the files, being newer than the variables, show a crash.
         if self.life.saving is Saving.WHEN_IDLE and start is not None and start.files_are_newer:
             losses = losses or [Loss(LossKind.CRASH, kept_in(start))]
@@ -135,7 +137,8 @@ class SessionOwner:
             raise
         # An unnamed session that crashes twice while it resumes starts empty, or it might never run again.
         self._initial = None if self.life.has_crashed and self._is_pause(start) else start
-        self._files = None
+        self._files = self._in_transit = None
+        self._links = ModuleLinks()
         self._is_start_stored = is_stored
         self._running = running
         running.listener = self
@@ -204,7 +207,8 @@ class SessionOwner:
             if is_outdated and (has_turn or not self.requests.snippets):
                 await uninterrupted(self.sleep_if_unused())  # if it fails, an import says why
             # A snippet that has yet to return must get the loss, and it may be waiting for this request.
-            if self.has_died and self.life.survives_crashes and not self.running.is_busy:
+            may_recover = self.life.survives_crashes or self._in_transit is not None
+            if self.has_died and may_recover and not self.running.is_busy:
                 await uninterrupted(self._recover())
             if self.life.state is State.ASLEEP:
                 await self.start()
@@ -250,61 +254,80 @@ class SessionOwner:
         return replaced(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
 
     # --- new native modules
-    async def link_modules(self) -> None:
+    async def link_modules(self, wait: LinkWait) -> None:
         """Continue in a process that has the newly installed native modules. The caller has the turn.
 
-        Raises `WetwareError` if that is impossible. The session keeps its state, and usually still runs.
+        If that is impossible, the session keeps its state, and usually still runs. This then raises
+        `StillCompilingError`, `WetwareError` or `OSError`.
         """
         running = self.running
         limits = running.limits.whole
-        if not self.life.survives_crashes and {limits.total_cpu, limits.deadline} != {None}:
+        if {limits.total_cpu, limits.deadline} != {None}:
             raise BrokenError("a new process would reset the session's limits `total_cpu` and `deadline`")
-        for command in self.requests.commands():
-            raise SandboxBusyError(
-                f"the command with pid {command.pid} is still running: wait for it, or stop it"
-            )
-        async with running.undisturbed():
-            before = await running.snapshot()
-            connections = running.connections_made
-        linked = await running.with_new_modules(before)  # compiling can take a minute, and delays no request
-        if linked is None:
-            return
-        async with self.lock, running.undisturbed():
-            if running is not self._running or not self.is_running:
-                raise ClosedError("the interpreter has ended meanwhile")
-            if running.connections_made != connections:  # the files may have changed
-                before = await running.snapshot()
-                linked = await running.with_new_modules(before)
-            if linked is not None:
-                await uninterrupted(self._move_to_linked(linked, before))
+        for _ in range(_MAX_LINK_ATTEMPTS):
+            for command in self.requests.commands():
+                raise SandboxBusyError(
+                    f"the command with pid {command.pid} is still running: wait for it, or stop it"
+                )
+            link = await self._links.link(running, wait)  # this can take a minute, and delays no request
+            if link is None:
+                return
+            async with self.lock, running.undisturbed():
+                if running is not self._running or not self.is_running:
+                    raise ClosedError("the interpreter has ended meanwhile")
+                if running.connections_made == link.connections:  # otherwise the files may have changed
+                    await self._confirm_place()
+                    await uninterrupted(self._move_to_linked(link))
+                    return
+        raise SandboxBusyError("commands or file transfers keep using its files: wait for them")
 
-    async def _move_to_linked(self, linked: SavedSession, before: SavedSession) -> None:
-        """Replace the process by one from `linked`; or else by one from `before`, and raise."""
+    async def _confirm_place(self) -> None:
+        """Raise if the place would neither let a new process start, nor store the variables."""
+        try:
+            await self.place.confirm(Exited(0))
+        except WetwareError as error:
+            raise SandboxBusyError(f"it cannot be saved now ({error}): wait for its store") from None
+
+    async def _move_to_linked(self, link: Link) -> None:
+        """Replace the process by one with the modules; or else by one without them, and raise."""
         former = self.running
+        self._files = None
+        self._initial = self._in_transit = link.before  # which `close` then saves
+        self._is_start_stored = False
         await former.close()  # first, because two processes cannot share a writable directory
         try:
-            launched = await self._launch(Origin(linked, has_new_modules=True))
-        except WetwareError:
-            await self._move_back(former, before)
+            await self._take_over(Origin(link.linked, has_new_modules=True))
+        except (WetwareError, OSError):
+            await self._move_back()
             raise
-        await self._take_over(former, launched)
 
-    async def _move_back(self, former: RunningInterpreter, before: SavedSession) -> None:
+    async def _move_back(self) -> None:
+        """Give the state in transit, if any, to a new process, or else to the place. This can be repeated."""
+        before = self._in_transit
+        if before is None:
+            return
+        if self.place.is_lost:
+            await self._continue_with(self.life.loss_of("it has lost its name in a move", None), Then.RESET)
+            return
         try:
-            launched = await self._launch(Origin(before))
-        except WetwareError:
+            await self._take_over(Origin(before))
+        except (WetwareError, OSError):
+            if self._in_transit is None or self.place.is_lost:
+                raise
             save = self.life.begin_save(time.monotonic())
             async with self._saving():
                 await self._store(before, Then.SLEEP, save)
             self.life.saved(save, time.monotonic(), is_last=True)
             self.life.fell_asleep()
             await self._let_go(Then.SLEEP)
-            raise
-        await self._take_over(former, launched)
 
-    async def _take_over(self, former: RunningInterpreter, launched: Launched) -> None:
-        await self._adopt(launched, (), is_stored=False)
-        former.successor = self._running
+    async def _take_over(self, origin: Origin) -> None:
+        former = self.running
+        links = self._links
+        await self._start_from(origin, is_stored=False)
+        self._links = links
+        former.successor = self.running
+        await self.running.start_up()  # until then, a node that stops would not save it
 
     # --- the end of an interpreter
     async def _restart(self, packages: object) -> str:
@@ -340,7 +363,10 @@ class SessionOwner:
     def _logging_failure(self) -> Iterator[None]:
         try:
             yield
-        except WetwareError as error:  # it keeps its files, and the next request or `close` tries again
+        except (
+            WetwareError,
+            OSError,
+        ) as error:  # it keeps its files, and the next request or `close` tries again
             _log.warning("cannot save the files of %s, or restart it: %r", self.place, str(error))
 
     async def recover(self) -> None:
@@ -356,6 +382,9 @@ class SessionOwner:
         """
         await self.place.wait_for_upload()
         if not self.has_died:
+            return
+        if self._in_transit is not None:
+            await self._move_back()
             return
         if not (self.life.survives_crashes or is_requested):
             if self.life.needs_files:  # the session has ended, but its name's next user gets them
@@ -408,7 +437,7 @@ class SessionOwner:
         if running is not None:
             self._former_exit = running.steps.ended or Killed()
         # Reference cycles keep this object until a full garbage collection, and these hold much memory.
-        self._running = self._files = self._initial = None
+        self._running = self._files = self._initial = self._in_transit = None
         self.set_timer()
         try:
             await self.place.release(then)

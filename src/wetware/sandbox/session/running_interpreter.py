@@ -90,6 +90,7 @@ class RunningInterpreter:
         late_files: The large input files of a resumed session, until its start-up sends them.
         is_ready: Whether its start-up is complete.
         may_lack_modules: Whether native modules may have been installed that it does not have.
+        linking: The task of `begin_link`, while it runs.
         connections_made: The number of its commands and file operations so far.
         successor: The process that has taken over its state, and the requests that were waiting for it.
     """
@@ -108,6 +109,7 @@ class RunningInterpreter:
     late_files: Mapping[str, bytes] = field(default_factory=dict)
     is_ready: bool = False
     may_lack_modules: bool = False
+    linking: asyncio.Task[SavedSession | None] | None = None
     connections_made: int = 0
     successor: RunningInterpreter | None = None
     _startup: Result | None = None  # until the first snippet reports it
@@ -140,7 +142,7 @@ class RunningInterpreter:
             raise ClosedError(f"this interpreter has ended ({self.steps.ended}); create a new one")
 
     # --- starting
-    async def _start_up(self, seconds: float) -> None:
+    async def start_up(self, seconds: float = DEFAULT_DEADLINE_SECONDS) -> None:
         """Run the first action, so that no snippet is charged for the start of the process."""
         if self.is_ready:  # a snippet that has the lock may be waiting for this very call
             return
@@ -205,7 +207,7 @@ class RunningInterpreter:
         seconds = steps.meter.seconds if seconds is None else seconds
         with traced_snippet(self.node, self.calls) as traced:
             if not self.is_ready:
-                await self._start_up(max(seconds, DEFAULT_DEADLINE_SECONDS if steps.has_step_limits else 0))
+                await self.start_up(max(seconds, DEFAULT_DEADLINE_SECONDS if steps.has_step_limits else 0))
             async with self._lock:
                 if spent:
                     steps.cpu_used = (await steps.meter.cpu_and_memory())[0] - spent
@@ -263,7 +265,7 @@ class RunningInterpreter:
     @asynccontextmanager
     async def connect(self) -> AsyncIterator[Connection]:
         """Give access to the files and commands of the process. Raises `ClosedError`."""
-        await self._start_up(DEFAULT_DEADLINE_SECONDS)
+        await self.start_up()
         async with self._no_new_commands:
             if self.successor is None:
                 self.check_alive()
@@ -333,7 +335,7 @@ class RunningInterpreter:
 
     async def capture(self, *, force: bool) -> Callable[[], Awaitable[SavedSession]]:
         """Do the part of `snapshot` during which no snippet can run, and return the other part."""
-        await self._start_up(DEFAULT_DEADLINE_SECONDS)
+        await self.start_up()
         async with self._lock:
             self.check_alive()
             spent = self.steps.cpu_between_steps  # or regular checkpoints would let a job compute for ever
@@ -348,9 +350,24 @@ class RunningInterpreter:
                 self.watch_cpu(spent=0.0 if force else spent)
         return partial(self.node.sessions.snapshot_from_capture, capture, self.limits)
 
-    async def with_new_modules(self, snapshot: SavedSession) -> SavedSession | None:
-        """See `Sessions.with_new_modules`."""
-        return await self.node.sessions.with_new_modules(self.steps.process, snapshot)
+    def begin_link(self, snapshot: SavedSession) -> asyncio.Task[SavedSession | None]:
+        """Start `Sessions.with_new_modules`, which is cancelled when the process ends."""
+        ended = self.steps.streams.exit
+        task = asyncio.create_task(self.node.sessions.with_new_modules(self.steps.process, snapshot))
+
+        def cancel(_exit: object) -> None:
+            task.cancel()
+
+        def forget(_task: object) -> None:
+            ended.remove_done_callback(cancel)
+            self.linking = None
+            if not task.cancelled():
+                task.exception()  # its snippet may have stopped waiting
+
+        ended.add_done_callback(cancel)
+        task.add_done_callback(forget)
+        self.linking = task
+        return task
 
     async def _capture_if_idle(self) -> object:
         self.steps.cpu_used = None  # the next snippet must not be charged for the snapshot
@@ -378,3 +395,6 @@ class RunningInterpreter:
         if self.calls is not None:
             self.calls.end_open_calls()
         await self.steps.close()
+        if self.linking is not None:  # it uses the engine, which may be closed next
+            self.linking.cancel()
+            await asyncio.wait([self.linking])

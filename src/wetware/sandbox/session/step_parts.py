@@ -3,7 +3,7 @@
 Invariants:
 
 1. The parts of a snippet have one result, and share its limits on time, CPU time and output. Linking counts
-   towards none of them, like a wake-up.
+   towards none of them, like a wake-up. It waits for the compiler at most for the time that it has left.
 2. A snippet continues even if its modules cannot be linked. Importing them then says why.
 3. The guest asks for each link, so their number is bounded.
 """
@@ -19,6 +19,7 @@ from wetware.process.reasons import Limit
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import UnreadFiles, unread_files
 from wetware.sandbox.run import apply_output_limit
+from wetware.sandbox.session.module_links import LinkWait, StillCompilingError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,6 +34,7 @@ __all__ = ["Follow", "finish_step", "unfollowed"]
 MAX_LINKS_PER_STEP: Final = 4
 _MAX_PROBLEM_LENGTH: Final = 1000
 _MIN_SECONDS: Final = 0.001
+_NOTICE: Final = "note: waiting for the newly installed native modules to be compiled and linked\n"
 _UNFOLLOWED: Final = nullcontext()
 
 
@@ -60,42 +62,87 @@ async def finish_step(
     follow: Follow,
 ) -> tuple[RunningInterpreter, Result]:
     """Run the remaining parts of a snippet, if any. Return the last part's process, and the whole result."""
+    if not _is_paused(running, result):
+        return running, result
+    meter = running.steps.meter
     begun = time.monotonic() - result.seconds
-    used = result.seconds
-    allowed = running.steps.meter.seconds if seconds is None else seconds
+    allowed = meter.seconds if seconds is None else seconds
+    left = allowed - meter.counted_seconds(result.seconds, result.cpu)
+    waited = 0.0
+    has_notice = False
+
+    def give_notice() -> None:
+        nonlocal result, has_notice
+        if not has_notice:
+            has_notice = True
+            stream = _bounded(on_output, result, meter.max_output)
+            result = replaced(result, stderr_bytes=result.stderr_bytes + _NOTICE.encode())
+            with follow(running, result):
+                if stream is not None:
+                    stream(_NOTICE)
+
     for count in range(1, MAX_LINKS_PER_STEP + 1):
-        if not (result.ok and "paused" in running.steps.streams.reply):
-            break
         rest: Request = {**request, "source": "", "values": {}, "files": {}, "action": "continue"}
         if count == MAX_LINKS_PER_STEP:
             del rest["may_link"]
-        try:
-            await owner.link_modules()
-        except WetwareError as error:
-            if not owner.is_running:
-                raise BrokenError(
-                    f"the session has stopped while its native modules were linked ({error}), and the "
-                    "snippet has not run beyond a line with pip: send it again"
-                ) from None
-            rest |= _report_of(error)
+        paused_at = time.monotonic()
+        has_import = bool(running.steps.streams.reply.get("has_import"))
+        rest |= await _link(owner, LinkWait(paused_at + left - waited, has_import, give_notice))
+        waited += time.monotonic() - paused_at
         running = owner.running
+        stream = _bounded(on_output, result, meter.max_output)
         with follow(running, result):
-            part = await running.run(rest, max(allowed - used, _MIN_SECONDS), on_output, result.cpu)
-        used += part.seconds
-        result = replaced(
-            _joined(result, part, running.steps.meter.max_output), seconds=time.monotonic() - begun
-        )
+            part = await running.run(rest, max(left, _MIN_SECONDS), stream, result.cpu)
+        left -= running.steps.meter.counted_seconds(part.seconds, part.cpu - result.cpu)
+        result = replaced(_joined(result, part, meter.max_output), seconds=time.monotonic() - begun)
         if isinstance(part.reason, Limit) and part.reason.which == "deadline" and running.steps.ended is None:
             result = replaced(result, reason=Limit("deadline", allowed, allowed))
+        if not _is_paused(running, result):
+            break
     return running, result
 
 
-def _report_of(error: WetwareError) -> Request:
-    """Return the fields that tell the guest why its modules are not linked."""
-    problem = str(error).removeprefix("the session cannot be saved: ")[:_MAX_PROBLEM_LENGTH]
-    if error.error_code == SandboxBusyError.error_code:
-        return {"link_problem": problem, "is_busy": True}
-    return {"link_problem": problem}
+def _is_paused(running: RunningInterpreter, result: Result) -> bool:
+    return result.ok and "paused" in running.steps.streams.reply
+
+
+async def _link(owner: SessionOwner, wait: LinkWait) -> Request:
+    """Link the new modules. If that fails, return the fields that tell the guest why."""
+    try:
+        await owner.link_modules(wait)
+    except StillCompilingError:
+        return {"is_compiling": True}
+    except (WetwareError, OSError) as error:
+        if not owner.is_running:
+            raise BrokenError(
+                f"the session has stopped while its native modules were linked ({error}), and the "
+                "snippet has not run beyond a line with pip: send it again"
+            ) from None
+        if not isinstance(error, WetwareError):
+            return {"link_problem": f"its host has a problem ({error.strerror}): fix that", "is_busy": True}
+        problem = str(error).removeprefix("the session cannot be saved: ")[:_MAX_PROBLEM_LENGTH]
+        if error.error_code == SandboxBusyError.error_code:
+            return {"link_problem": problem, "is_busy": True}
+        return {"link_problem": problem}
+    return {}
+
+
+def _bounded(
+    on_output: Callable[[str], object] | None, earlier: Result, max_output: int
+) -> Callable[[str], None] | None:
+    """Return an `on_output` for as much text as the earlier parts have left room for."""
+    if on_output is None:
+        return None
+    room = max_output - len(earlier.stdout_bytes) - len(earlier.stderr_bytes)
+
+    def forward(text: str) -> None:
+        nonlocal room
+        encoded = text.encode(errors="replace")
+        if room > 0:
+            on_output(encoded[:room].decode(errors="ignore"))
+        room -= len(encoded)
+
+    return forward
 
 
 def _joined(earlier: Result, last: Result, max_output: int) -> Result:

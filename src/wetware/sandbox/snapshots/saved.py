@@ -63,6 +63,11 @@ class SavedSession:
         return self.size > 0
 
     @property
+    def may_have_modules(self) -> bool:
+        """False if its files are known to have no installed packages."""
+        return True
+
+    @property
     def cid(self) -> BlobCid:
         """The content identifier, with which other nodes and later programs can resume the session."""
         assert self._cid is not None  # only forks start from a snapshot that is not stored

@@ -132,6 +132,10 @@ class LoadedSession(SavedSession):
         self.blob, self.files_are_newer = blob, files_are_newer or self.state is None
         self.step_limits = step_limits
 
+    @property
+    def may_have_modules(self) -> bool:
+        return bool(saved_package_names(self.files))
+
 
 @dataclass(frozen=True, slots=True)
 class SessionBlob:
@@ -495,36 +499,21 @@ class SessionStore:
 
     async def program_for_files(self, saved: SavedSession, program: bytes | Path, limits: Limits) -> object:
         """See `Sessions.program_for_files`."""
-        if not await self.may_have_modules(saved):
+        if not saved.may_have_modules:
             return program
         return await self.link_saved_modules(saved, await self._loader.load(program), limits)
 
     async def with_new_modules(self, process: ProcessHandle, saved: SavedSession) -> LoadedSession | None:
         """See `Sessions.with_new_modules`."""
-        from wetware.host.subprocesses import paid_by  # slow to import
-        from wetware.wasm.isolation.code import charge_until_freed
-        from wetware.wasm.python.added_modules import with_new_modules
+        from wetware.sandbox.snapshots.paid_links import link_and_charge  # slow to import
 
         if not isinstance(saved, LoadedSession) or saved.state is None:
             raise LocalError("the saved session has no interpreter: take a snapshot of a running one")
-        root = cast("Process", process)
-        link = partial(with_new_modules, self._loader, saved.state, root.fiber.limits)
-        budgets = root.fiber.budgets
-        copied = sum(run.size for run in saved.state.image.runs)
-        self._memory.force(budgets, copied)  # the snapshot may wait for the compiler for minutes
-        try:
-            state = await paid_by(root, self._loader.compiler.turns.run(link, is_session=True))
-        finally:
-            self._memory.force(budgets, -copied)
-        if state is None:
+        states = await link_and_charge(self._loader, cast("Process", process), saved.state)
+        if states is None:
             return None
-        source = cast("OwnedFile", state.program.runner.parts.source)
-        charge_until_freed(self._memory, source, os.fstat(source.descriptor).st_size)
-        return LoadedSession(state, saved.limits, step_limits=saved.step_limits)
-
-    async def may_have_modules(self, saved: SavedSession) -> bool:
-        """Return False if a session's files are known to have no installed packages."""
-        return not isinstance(saved, LoadedSession) or bool(saved_package_names(saved.files))
+        saved.state, linked = states
+        return LoadedSession(linked, saved.limits, step_limits=saved.step_limits)
 
     async def link_saved_modules(self, saved: SavedSession, program: Program, limits: Limits) -> Program:
         """Like `program_for_files`, for a loaded program."""

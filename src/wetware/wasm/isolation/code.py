@@ -406,7 +406,8 @@ class WorkerCodeCache:
             if runner.cid == self._standard_cid:
                 from_elsewhere.set(False)  # this task compiles our own code, whichever account spawned first
             await asyncio.sleep(RECOMPILE_DELAY_SECONDS)  # a short program would drop the work at its exit
-            await self._compile_interpreter(runner, background=True)
+            if not await self._compile_interpreter(runner, background=True):
+                del self._background_compilations[cid]  # each session that links a module has another one
 
         self._background_compilations[cid] = asyncio.ensure_future(compile_())
 
@@ -420,22 +421,25 @@ class WorkerCodeCache:
         self._code_by_cid.clear()  # if the caller gives up, the next spawn schedules the compilation again
         await self._compile_interpreter(runner, background=False)
 
-    async def _compile_interpreter(self, runner: Runner, *, background: bool) -> None:
+    async def _compile_interpreter(self, runner: Runner, *, background: bool) -> bool:
+        """Cache an interpreter's code for workers. Return False if the interpreter is not on disk."""
         from wetware.wasm.python.runner import cached_compilation_units, packaged_worker_code
 
         compile_ = partial(self._compiler.cache_worker_code, background=background)
         try:
             async with cached_compilation_units(runner.cid, self._compiler) as units:
-                if units is not None:
-                    await compile_(runner.parts.code, units.component)
-                    for name, module in units.modules.items():
-                        cid, interpreted = runner.parts.modules[name], runner.linkage.engine.interpreted
-                        # An interpreter with native modules shares the standard one's largest module.
-                        if not packaged_worker_code(cid, core=True, interpreted=interpreted):
-                            await compile_(cid, module, core=True)
+                if units is None:
+                    return False
+                await compile_(runner.parts.code, units.component)
+                for name, module in units.modules.items():
+                    cid, interpreted = runner.parts.modules[name], runner.linkage.engine.interpreted
+                    # An interpreter with native modules shares the standard one's largest module.
+                    if not packaged_worker_code(cid, core=True, interpreted=interpreted):
+                        await compile_(cid, module, core=True)
             self._code_by_cid.clear()
         except (WetwareError, OSError) as error:
             _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
+        return True
 
     async def close(self) -> None:
         """Cancel every compilation."""

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.compiling import CompileLimits, CompilerProcessPool
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["Compiler", "open_cache"]
+__all__ = ["Compiler", "open_cache", "sealed_file"]
 
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
 """The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
@@ -260,7 +260,7 @@ class Compiler:
             kept: IO[bytes] | None = await _to_thread_uninterrupted(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
-        return _sealed_file(code.serialize())
+        return sealed_file(code.serialize())
 
     async def close(self) -> None:
         """Stop the child processes. Every compilation must already have finished or been cancelled."""
@@ -378,7 +378,7 @@ class Compiler:
             )
             if worker and kept is None:
                 return cast(
-                    "_Code", await _to_thread_uninterrupted(lambda: _sealed_file(scratch.read_bytes()))
+                    "_Code", await _to_thread_uninterrupted(lambda: sealed_file(scratch.read_bytes()))
                 )
             return await _to_thread_uninterrupted(load, kept or scratch)
 
@@ -494,7 +494,7 @@ def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) 
             )
 
 
-def _sealed_file(content: bytes) -> IO[bytes]:
+def sealed_file(content: bytes) -> IO[bytes]:
     """Return an in-memory file that cannot be changed, not even by reopening it through `/proc/self/fd`."""
     from wetware.base.linux import memfd_create, seal_content
 

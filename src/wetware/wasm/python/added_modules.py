@@ -22,9 +22,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.library_names import exact_library_name
-from wetware.base.linux import memfd_create, seal_content
 from wetware.base.units import format_size
-from wetware.errors import LimitError
+from wetware.errors import LimitError, WetwareError
 from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.linking.link_record import LinkRecord
@@ -32,6 +31,7 @@ from wetware.wasm.linking.linked_component import interpreter_of, link, prepared
 from wetware.wasm.linking.shared_library import UnlinkableError
 from wetware.wasm.linking.units import split_into_compilation_units
 from wetware.wasm.loading.cid import Cid
+from wetware.wasm.loading.compiler import sealed_file
 from wetware.wasm.loading.types import PAGE_SIZE
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import MemoryImage, PageRun
@@ -60,13 +60,16 @@ _ALIGNMENT_BYTES: Final = 4 << 20
 """The modules' data starts at a multiple of this, so that sessions of similar size share a cached link."""
 
 
-async def with_new_modules(loader: Loader, state: ProcessSnapshot, limits: Limits) -> ProcessSnapshot | None:
+async def with_new_modules(
+    loader: Loader, state: ProcessSnapshot, limits: Limits, last_failure: dict[Cid, str]
+) -> ProcessSnapshot | None:
     """Return a snapshot whose interpreter has all modules in its `/usr/local`, or None if it lacks none.
 
-    Call it in an account's turn at the compiler. Raises `UnlinkableError` or `LimitError`.
+    Call it in an account's turn at the compiler. `last_failure` remembers the modules that are not worth
+    another attempt. Raises `UnlinkableError` or `LimitError`.
     """
-    compiler, program = loader.compiler, state.program
-    parts = program.runner.parts
+    compiler = loader.compiler
+    parts = state.program.runner.parts
     assert parts.source is not None, "it is None only in a worker"
     # Opened again, it is read-only, and has its own position.
     source = OwnedFile(f"/proc/self/fd/{parts.source.descriptor}")
@@ -74,27 +77,50 @@ async def with_new_modules(loader: Loader, state: ProcessSnapshot, limits: Limit
     known = await compiler.call(partial(_linked_names, source), cache_as=source_cid)
     if not (modules := await asyncio.to_thread(_missing_modules, state.files, limits, known)):
         return None
+    key = await asyncio.to_thread(cid_of_libraries, source_cid.binary, modules)
+    if key in last_failure:
+        raise UnlinkableError(last_failure[key])
+    try:
+        return await _linked(loader, state, limits, source, modules, key)
+    except WetwareError as error:
+        last_failure.clear()
+        last_failure[key] = str(error)
+        raise
+
+
+async def _linked(
+    loader: Loader,
+    state: ProcessSnapshot,
+    limits: Limits,
+    source: OwnedFile,
+    modules: Mapping[str, bytes],
+    key: Cid,
+) -> ProcessSnapshot:
+    """Link modules to the interpreter in `source`. `key` identifies both."""
+    compiler = loader.compiler
+    program = state.program
+    parts = program.runner.parts
     await check_static_data(compiler, modules, limits.memory)
     prepared = {name: await _prepared(compiler, name, content) for name, content in modules.items()}
     end = -(-state.image.size // _ALIGNMENT_BYTES) * _ALIGNMENT_BYTES
-    key = await asyncio.to_thread(cid_of_libraries, f"{source_cid} {end}".encode(), modules)
     component, memory, table, units, instance_bytes = await compiler.call(
-        partial(_link_behind, source, end, modules, prepared), cache_as=key
+        partial(_link_behind, source, end, modules, prepared, MAX_COMPONENT_BYTES),
+        cache_as=Cid.of(f"{key} {end}".encode()),
     )
     size = -(-(end + len(memory)) // PAGE_SIZE) * PAGE_SIZE
-    if len(component) > MAX_COMPONENT_BYTES:
-        raise _too_many_modules()
 
     def describe() -> tuple[Cid, InterpreterParts, MemoryImage]:
+        thrown = parts.landmarks.with_native_modules(memory).thrown
         larger = replace(
             parts,
             code=Cid.of(units.component),
             tables=with_larger_table(parts.tables, table),
-            source=_sealed_file(component),
+            landmarks=parts.landmarks._replace(thrown=parts.landmarks.thrown or (thrown and end + thrown)),
+            source=_owned_copy(component),
             modules={name: Cid.of(module) for name, module in units.modules.items()},
             instance_bytes=instance_bytes,
         )
-        added = PageRun(end, size - end, _sealed_file(memory.ljust(size - end, b"\0")), 0)
+        added = PageRun(end, size - end, _owned_copy(memory.ljust(size - end, b"\0")), 0)
         image = MemoryImage(state.image.file, [*state.image.runs, added], size, lazy=True)
         return Cid.of(program.runner.cid.binary + Cid.of(component).binary), larger, image
 
@@ -139,12 +165,9 @@ def _too_many_modules() -> LimitError:
     )
 
 
-def _sealed_file(content: bytes) -> OwnedFile:
-    file = OwnedFile(memfd_create("ww-modules", sealable=True))
-    with os.fdopen(file.descriptor, "wb", closefd=False) as opened:
-        opened.write(content)
-    seal_content(file.descriptor)  # a worker could reopen it for writing
-    return file
+def _owned_copy(content: bytes) -> OwnedFile:
+    with sealed_file(content) as file:
+        return OwnedFile(os.dup(file.fileno()))
 
 
 # --- in the compiler process
@@ -160,7 +183,7 @@ def _linked_names(source: OwnedFile) -> frozenset[str]:
 
 
 def _link_behind(
-    source: OwnedFile, end: int, modules: Mapping[str, bytes], prepared: Mapping[str, bytes]
+    source: OwnedFile, end: int, modules: Mapping[str, bytes], prepared: Mapping[str, bytes], max_bytes: int
 ) -> tuple[bytes, bytes, int, CompilationUnits, int]:
     """Return the fields of a `LinkedInterpreter`, its units to compile, and its `instance_bytes`."""
     component = source.read()
@@ -169,6 +192,8 @@ def _link_behind(
         linked = link(component, interpreter_of(component, end), modules, folders, rewritten=prepared)
     except _INVALID_RECORD_ERRORS:
         raise UnlinkableError(_INVALID_RECORD) from None
+    if len(linked.component) > max_bytes:  # here, so that it is not cached
+        raise _too_many_modules()
     units = split_into_compilation_units(linked.component)
     return (
         linked.component,

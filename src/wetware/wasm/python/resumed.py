@@ -56,6 +56,7 @@ class ProcessSnapshot:
         cpu_ns: The CPU time that it has used, in nanoseconds.
         source: The file that contains the program, if the program was loaded together with the state.
         protocol: The `PROTOCOL_VERSION` of its interpreter.
+        private_bytes: The memory that it holds for a single process, which therefore pays for that.
     """
 
     program: PythonProgram
@@ -66,6 +67,7 @@ class ProcessSnapshot:
     cpu_ns: int
     source: OwnedFile | None = None
     protocol: int = PROTOCOL_VERSION
+    private_bytes: int = 0
 
 
 class _IdleProcessCapture:
@@ -186,6 +188,10 @@ class ResumedProgram(PythonProgram):
         self.maps = program.maps + state.image.maps
         self.state = state
         self.entries: Iterable[SavedEntry] | None = None  # in a worker, the files arrive on a socket
+
+    def initial_memory_charge(self, memory: int) -> tuple[int, int]:
+        committed, counted = super().initial_memory_charge(memory)
+        return committed + self.state.private_bytes, counted
 
     def image_of(self, _fiber: Guest) -> MemoryImage:
         return self.state.image

@@ -78,7 +78,7 @@ class AccountSpawner(Spawner):
 
     async def program_for_files(self, saved: SavedSession, program: bytes | Path, _limits: Limits) -> object:
         """See `Sessions`."""
-        if not await self._store.may_have_modules(saved):
+        if not saved.may_have_modules:
             return program
         return ProgramForFiles(program, cast("State", state_of(self._store, saved)))
 
