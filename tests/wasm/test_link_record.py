@@ -37,4 +37,4 @@ def test_last_record_replaces_earlier_ones():
 def test_interpreter_with_a_missing_or_invalid_record_gets_no_further_library(tmp_path, appended, problem):
     (path := tmp_path / "interpreter.wasm").write_bytes(COMPONENT + appended)
     with pytest.raises(UnlinkableError, match=problem):
-        added_modules._link_behind(OwnedFile(path), 1 << 20, {}, {})
+        added_modules._link_behind(OwnedFile(path), 1 << 20, {}, {}, added_modules.MAX_COMPONENT_BYTES)
