@@ -45,6 +45,12 @@ class LoadedSession(SavedSession):
         self.blob, self.files_are_newer = blob, files_are_newer or self.state is None
         self.step_limits = step_limits
 
+    @property
+    def may_have_modules(self) -> bool:
+        from wetware.wasm.python.installed_modules import saved_package_names  # slow to import
+
+        return bool(saved_package_names(self.files))
+
 
 def with_files(saved: SavedSession | None, files: SavedFiles, limits: Limits) -> LoadedSession:
     """Return a snapshot of newer files, with the unchanged memory of `saved` or without any."""
