@@ -20,8 +20,6 @@ from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.import_inputs import ImportInputs
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from wetware.wasm.isolation.image_transfer import StartImage
     from wetware.wasm.loading.compiled_cache import CompiledCache
     from wetware.wasm.python.program import PythonProgram
@@ -48,11 +46,11 @@ class StoredImage:
         self._key = entry_key(program.cid.digest, engine=engine, configuration=_FORMAT, target=home)
 
     def load(self) -> StartImage | None:
-        """Return the image, or None if the cache has no intact one."""
-        return self._cache.load(self._key, self._read)
-
-    def _read(self, path: Path) -> StartImage:
-        file = OwnedFile(path)
+        """Return the image, or None if the cache has no intact one. Raises `OSError`."""
+        # The cache would discard an intact entry if copying it failed there, for lack of memory.
+        file = self._cache.load(self._key, OwnedFile)
+        if file is None:
+            return None
         count, size = _HEADER.unpack(os.pread(file.descriptor, _HEADER.size, 0))
         names = os.pread(file.descriptor, count, _HEADER.size)
         inputs = ImportInputs(names, self._home, self._program.native_variables)
