@@ -673,12 +673,12 @@ type Session_local Session
 const Session_TypeID = 0xc65521f186b6e059
 
 func NewSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 10})
 	return Session(st), err
 }
 
 func NewRootSession(s *capnp.Segment) (Session, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 32, PointerCount: 10})
 	return Session(st), err
 }
 
@@ -835,6 +835,24 @@ func (s Session_local) NewMaxLimits() (Limits, error) {
 	return ss, err
 }
 
+func (s Session_local) Release() (string, error) {
+	p, err := capnp.Struct(s).Ptr(9)
+	return p.Text(), err
+}
+
+func (s Session_local) HasRelease() bool {
+	return capnp.Struct(s).HasPtr(9)
+}
+
+func (s Session_local) ReleaseBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(9)
+	return p.TextBytes(), err
+}
+
+func (s Session_local) SetRelease(v string) error {
+	return capnp.Struct(s).SetText(9, v)
+}
+
 func (s Session) View() View {
 	p, _ := capnp.Struct(s).Ptr(2)
 	return View(p.Interface().Client())
@@ -947,7 +965,7 @@ type Session_List = capnp.StructList[Session]
 
 // NewSession creates a new list of Session.
 func NewSession_List(s *capnp.Segment, sz int32) (Session_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 9}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 32, PointerCount: 10}, sz)
 	return capnp.StructList[Session](l), err
 }
 
@@ -1354,6 +1372,26 @@ func (c Executor) Saved(ctx context.Context, params func(Executor_saved_Params) 
 
 }
 
+func (c Executor) LinkModules(ctx context.Context, params func(Executor_linkModules_Params) error) (Executor_linkModules_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      13,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "linkModules",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 0, PointerCount: 2}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Executor_linkModules_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Executor_linkModules_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Executor) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -1452,6 +1490,8 @@ type Executor_Server interface {
 	Rest(context.Context, Executor_rest) error
 
 	Saved(context.Context, Executor_saved) error
+
+	LinkModules(context.Context, Executor_linkModules) error
 }
 
 // Executor_NewServer creates a new Server from an implementation of Executor_Server.
@@ -1470,7 +1510,7 @@ func Executor_ServerToClient(s Executor_Server) Executor {
 // This can be used to create a more complicated Server.
 func Executor_Methods(methods []server.Method, s Executor_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 13)
+		methods = make([]server.Method, 0, 14)
 	}
 
 	methods = append(methods, server.Method{
@@ -1626,6 +1666,18 @@ func Executor_Methods(methods []server.Method, s Executor_Server) []server.Metho
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.Saved(ctx, Executor_saved{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0x804fe3440f678ff3,
+			MethodID:      13,
+			InterfaceName: "core.capnp:Executor",
+			MethodName:    "linkModules",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.LinkModules(ctx, Executor_linkModules{call})
 		},
 	})
 
@@ -1851,6 +1903,23 @@ func (c Executor_saved) Args() Executor_saved_Params {
 func (c Executor_saved) AllocResults() (Executor_saved_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
 	return Executor_saved_Results(r), err
+}
+
+// Executor_linkModules holds the state for a server call to Executor.linkModules.
+// See server.Call for documentation.
+type Executor_linkModules struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Executor_linkModules) Args() Executor_linkModules_Params {
+	return Executor_linkModules_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Executor_linkModules) AllocResults() (Executor_linkModules_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_linkModules_Results(r), err
 }
 
 // Executor_List is a list of Executor.
@@ -4238,6 +4307,198 @@ func (f Executor_saved_Results_Future) Struct() (Executor_saved_Results, error) 
 	return Executor_saved_Results(p.Struct()), err
 }
 func (p Executor_saved_Results_Future) State() SavedState {
+	return SavedState(p.Future.Field(0, nil).Client())
+}
+
+type Executor_linkModules_Params capnp.Struct
+
+// Executor_linkModules_Params_TypeID is the unique identifier for the type Executor_linkModules_Params.
+const Executor_linkModules_Params_TypeID = 0xb602916004d1f5ee
+
+func NewExecutor_linkModules_Params(s *capnp.Segment) (Executor_linkModules_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return Executor_linkModules_Params(st), err
+}
+
+func NewRootExecutor_linkModules_Params(s *capnp.Segment) (Executor_linkModules_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2})
+	return Executor_linkModules_Params(st), err
+}
+
+func ReadRootExecutor_linkModules_Params(msg *capnp.Message) (Executor_linkModules_Params, error) {
+	root, err := msg.Root()
+	return Executor_linkModules_Params(root.Struct()), err
+}
+
+func (s Executor_linkModules_Params) String() string {
+	str, _ := text.Marshal(0xb602916004d1f5ee, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_linkModules_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_linkModules_Params) DecodeFromPtr(p capnp.Ptr) Executor_linkModules_Params {
+	return Executor_linkModules_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_linkModules_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_linkModules_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_linkModules_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_linkModules_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_linkModules_Params) Process() Process {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return Process(p.Interface().Client())
+}
+
+func (s Executor_linkModules_Params) HasProcess() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_linkModules_Params) SetProcess(v Process) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+func (s Executor_linkModules_Params) State() SavedState {
+	p, _ := capnp.Struct(s).Ptr(1)
+	return SavedState(p.Interface().Client())
+}
+
+func (s Executor_linkModules_Params) HasState() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Executor_linkModules_Params) SetState(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(1, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(1, in.ToPtr())
+}
+
+// Executor_linkModules_Params_List is a list of Executor_linkModules_Params.
+type Executor_linkModules_Params_List = capnp.StructList[Executor_linkModules_Params]
+
+// NewExecutor_linkModules_Params creates a new list of Executor_linkModules_Params.
+func NewExecutor_linkModules_Params_List(s *capnp.Segment, sz int32) (Executor_linkModules_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 2}, sz)
+	return capnp.StructList[Executor_linkModules_Params](l), err
+}
+
+// Executor_linkModules_Params_Future is a wrapper for a Executor_linkModules_Params promised by a client call.
+type Executor_linkModules_Params_Future struct{ *capnp.Future }
+
+func (f Executor_linkModules_Params_Future) Struct() (Executor_linkModules_Params, error) {
+	p, err := f.Future.Ptr()
+	return Executor_linkModules_Params(p.Struct()), err
+}
+func (p Executor_linkModules_Params_Future) Process() Process {
+	return Process(p.Future.Field(0, nil).Client())
+}
+
+func (p Executor_linkModules_Params_Future) State() SavedState {
+	return SavedState(p.Future.Field(1, nil).Client())
+}
+
+type Executor_linkModules_Results capnp.Struct
+
+// Executor_linkModules_Results_TypeID is the unique identifier for the type Executor_linkModules_Results.
+const Executor_linkModules_Results_TypeID = 0xc17362be2e864443
+
+func NewExecutor_linkModules_Results(s *capnp.Segment) (Executor_linkModules_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_linkModules_Results(st), err
+}
+
+func NewRootExecutor_linkModules_Results(s *capnp.Segment) (Executor_linkModules_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Executor_linkModules_Results(st), err
+}
+
+func ReadRootExecutor_linkModules_Results(msg *capnp.Message) (Executor_linkModules_Results, error) {
+	root, err := msg.Root()
+	return Executor_linkModules_Results(root.Struct()), err
+}
+
+func (s Executor_linkModules_Results) String() string {
+	str, _ := text.Marshal(0xc17362be2e864443, capnp.Struct(s))
+	return str
+}
+
+func (s Executor_linkModules_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Executor_linkModules_Results) DecodeFromPtr(p capnp.Ptr) Executor_linkModules_Results {
+	return Executor_linkModules_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Executor_linkModules_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Executor_linkModules_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Executor_linkModules_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Executor_linkModules_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Executor_linkModules_Results) State() SavedState {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return SavedState(p.Interface().Client())
+}
+
+func (s Executor_linkModules_Results) HasState() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Executor_linkModules_Results) SetState(v SavedState) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Executor_linkModules_Results_List is a list of Executor_linkModules_Results.
+type Executor_linkModules_Results_List = capnp.StructList[Executor_linkModules_Results]
+
+// NewExecutor_linkModules_Results creates a new list of Executor_linkModules_Results.
+func NewExecutor_linkModules_Results_List(s *capnp.Segment, sz int32) (Executor_linkModules_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Executor_linkModules_Results](l), err
+}
+
+// Executor_linkModules_Results_Future is a wrapper for a Executor_linkModules_Results promised by a client call.
+type Executor_linkModules_Results_Future struct{ *capnp.Future }
+
+func (f Executor_linkModules_Results_Future) Struct() (Executor_linkModules_Results, error) {
+	p, err := f.Future.Ptr()
+	return Executor_linkModules_Results(p.Struct()), err
+}
+func (p Executor_linkModules_Results_Future) State() SavedState {
 	return SavedState(p.Future.Field(0, nil).Client())
 }
 
