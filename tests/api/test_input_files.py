@@ -152,3 +152,30 @@ async def test_resumed_session_takes_a_large_file_without_its_memory(node):
     async with node.interpreter(start=saved, limits=limits, files={"a": DATA * 10}) as python:
         result = await python.run("import os; kept, os.path.getsize('a')")
     assert (list(result.value), result.files) == ([1, 10 * len(DATA)], {})
+
+
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_input_file_that_a_grant_would_hide_is_refused(node, isolation, tmp_path):
+    (tmp_path / "old").write_bytes(DATA)
+    (tmp_path / "folder").mkdir()
+    async with node.interpreter(dirs={"/g": tmp_path}, isolation=isolation) as python:
+        for name, content in [("/g/old", DATA[:-1] + b"x"), ("g//./old", ""), ("g/folder", ""), ("g", "")]:
+            with pytest.raises(LocalError, match="a granted directory has other content"):
+                await python.run("", files={"first": "", name: content})
+        source = "import os; open('/g/new').read(), len(open('/g/old', 'rb').read()), os.path.exists('first')"
+        result = await python.run(source, files={"/g/new": "x", "/g/old": DATA})
+        assert result.value == ["x", len(DATA), False]
+
+
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_write_beyond_a_limit_leaves_the_files_as_they_were(node, isolation):
+    async with node.interpreter(limits={"files": 4 * MIB}, isolation=isolation) as python:
+        await python.files.write("d/old.txt", "old")
+        for size in 2 * MIB, 200_000:  # with several chunks, and with one
+            await python.files.write("filler", bytes(4 * MIB - size + 1000))
+            for path in "d/old.txt", "d/new.txt":
+                with pytest.raises(OSError, match="No space left"):
+                    await python.files.write(path, DATA[:size])
+                assert (await python.run(LISTING)).value == [{"d/old.txt": "old"}, ["d/old.txt"]]
+        await python.files.write("filler", DATA)  # what the old content frees counts
+        assert await python.files.read("filler") == DATA

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import until
 from test_real_pip import needs_shell, sh
 from tiny_wheels import make_wheel
@@ -311,6 +311,7 @@ async def test_advice_on_versions_concerns_what_the_user_has_pinned(index):
 
 
 @pytest.mark.slow
+@DEFAULT_MODE_ONLY
 async def test_cached_request_does_not_wait_for_other_downloads(index):
     for name in ("quick", "slow"):
         index.wheel(name)

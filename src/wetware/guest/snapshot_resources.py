@@ -32,7 +32,7 @@ from wetware.guest import host
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
 from wetware.guest.processes import descriptors, signals, waiting
 from wetware.guest.processes.listeners import Listener, describe_listener, put_listener
-from wetware.guest.runner import command_view, file_control, os_functions
+from wetware.guest.runner import command_view, file_control, listings, os_functions
 from wetware.guest.session import forget_host
 
 if TYPE_CHECKING:
@@ -85,7 +85,11 @@ def record_open_resources() -> Collection[str]:
     host.prepare_for_snapshot()
     if not host.file_usage_flags() & ~host.FILES_ACCESSED_FLAG and not descriptors.has_duplicated_streams():
         return ()
-    named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
+    objects = gc.get_objects()
+    for each in objects:
+        if type(each) is listings.ScandirIterator:
+            each.read_ahead()
+    named = {each.fileno(): each for each in objects if type(each) is io.FileIO and not each.closed}
     for descriptor in range(3, descriptors.descriptor_upper_bound()):
         try:
             state = os.fstat(descriptor)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import posixpath
@@ -63,7 +64,16 @@ class Files:
             offset += len(chunk)
 
     async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
-        """Create or overwrite a file, and create its directories. After an error, a part of it may remain."""
+        """Create or overwrite a file, and create its directories.
+
+        Bytes or text beyond the sandbox's limits leave the file as it was. After any other error, a part of
+        the content may remain.
+        """
+        is_new = False
+        if not isinstance(content, AsyncIterable):
+            content = as_bytes(content, "content")
+            if len(content) > CHUNK_BYTES:
+                is_new = not await self._check_room(path, len(content))
         chunks = _chunks(content)
         first = bytes(await anext(chunks, b""))
         try:
@@ -71,7 +81,24 @@ class Files:
         except FileNotFoundError:
             await self.mkdir(posixpath.dirname(path) or ".")
             await self._call("create", path, content=first)
-        await self._write_from(path, len(first), chunks)
+        try:
+            await self._write_from(path, len(first), chunks)
+        except OSError:
+            if is_new:
+                with contextlib.suppress(OSError):  # the first error says more
+                    await self._call("remove", path)
+            raise
+
+    async def _check_room(self, path: _Path, size: int) -> bool:
+        """Check that a file can have this size, and leave it as it was. Return False if it is missing."""
+        try:
+            old = (await self.stat(path)).size
+        except FileNotFoundError:
+            return False
+        if size > old:
+            await self._call("write", path, size - 1, b"\0")
+            await self._call("shorten", path, old)
+        return True
 
     async def _write_from(self, path: _Path, offset: int, chunks: AsyncIterator[memoryview]) -> None:
         async for chunk in chunks:

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from wetware.guest import host, threads
 from wetware.guest.runner.output import flush_output
+from wetware.guest.runner.report import trim_tracebacks
 
 __all__ = ["end_program", "exit_code", "flush_files"]
 
@@ -94,6 +95,7 @@ def _try_flush_or_close(file: Any, finish: Callable[[], object]) -> None:
             sys.unraisablehook(unraisable)
         elif sys.stderr is not None:  # the default hook accepts only its own argument type
             print(f"{unraisable.err_msg}: {file!r}", file=sys.stderr)  # noqa: T201 - as Python's would
+            trim_tracebacks(error, _try_flush_or_close.__code__.co_filename, set())
             traceback.print_exception(error)
 
 

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Final
 
 from wetware.guest import host
-from wetware.guest.runner import command_view
+from wetware.guest.runner import command_view, listings
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
 __all__ = ["MODULE_PATCHES", "install", "restore_umask", "user_id"]
@@ -175,6 +175,7 @@ def install() -> None:
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
+    system.scandir = listings.scandir
     system.chmod = system.fchmod = chmod
     system.chown = system.fchown = chown
     system.lchown = partial(chown, follow_symlinks=False)

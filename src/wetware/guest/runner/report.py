@@ -20,12 +20,18 @@ from types import TracebackType
 from wetware.guest import host
 from wetware.guest.runner.hints import AWAIT_HINT, hint, is_parser_overflow
 
-__all__ = ["is_out_of_memory", "report", "restore_emergency_memory_reserve", "watch_warnings"]
+__all__ = [
+    "is_out_of_memory",
+    "report",
+    "restore_emergency_memory_reserve",
+    "trim_tracebacks",
+    "watch_warnings",
+]
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
-    *("wetware/guest/script.py", "wetware/guest/wide_maxsize.py"),
+    *("wetware/guest/script.py", "wetware/guest/wide_maxsize.py", "guest/runner/listings.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py", "guest/runner/package_patches.py"),
     *(
         f"guest/processes/{name}.py"
@@ -59,7 +65,7 @@ def report(
     """
     if is_out_of_memory(error):
         _reserve.clear()
-    _trim_tracebacks(error, runner, set())
+    trim_tracebacks(error, runner, set())
     text = "".join(traceback.format_exception(error))
     if sys.stderr is None:  # Python prints nothing then, but `traceback` would use stdout
         return text
@@ -85,7 +91,7 @@ def restore_emergency_memory_reserve() -> None:
             _reserve.append(bytes(_MEMORY_RESERVE_BYTES))
 
 
-def _trim_tracebacks(error: BaseException | None, runner: str, seen: set[int]) -> None:
+def trim_tracebacks(error: BaseException | None, runner: str, seen: set[int]) -> None:
     """Remove runner and import frames from the tracebacks of an error and its causes."""
     if error is None or id(error) in seen:
         return
@@ -104,9 +110,9 @@ def _trim_tracebacks(error: BaseException | None, runner: str, seen: set[int]) -
     error.__traceback__ = following
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
-            _trim_tracebacks(inner, runner, seen)
-    _trim_tracebacks(error.__cause__, runner, seen)
-    _trim_tracebacks(error.__context__, runner, seen)
+            trim_tracebacks(inner, runner, seen)
+    trim_tracebacks(error.__cause__, runner, seen)
+    trim_tracebacks(error.__context__, runner, seen)
 
 
 def watch_warnings() -> None:

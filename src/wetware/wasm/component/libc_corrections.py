@@ -84,7 +84,7 @@ WRAPPED_FUNCTIONS: Final = frozenset(
         *_PATH_FUNCTIONS,
         *_STAT_FUNCTIONS,
         *("lseek", "fseek", "fseeko", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
-        *("pread", "preadv"),
+        *("pread", "preadv", "pwrite"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -97,7 +97,9 @@ _GET_LOCK, _SET_LOCK = 12, 13
 _EAGAIN: Final = 6
 _EINTR: Final = 27
 _EIO: Final = 29
+_EMFILE: Final = 33
 _ENOENT: Final = 44
+_ENOMEM: Final = 48
 _ESPIPE: Final = 70
 _ETIMEDOUT: Final = 73
 _SOL_SOCKET, _SO_ACCEPTCONN = 0x7FFF_FFFF, 30
@@ -111,11 +113,34 @@ _NO_FOLLOW_FLAG: Final = 1
 _ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`. `st_uid` and `st_gid` follow."""
 _COMMAND_USER_ID: Final = 1000
+_CHUNK_BYTES: Final = 128 * 1024
+"""What every host transfers in one call on a regular file (`fast_calls.py`)."""
 
 
 def _i32_const_from_text(text: bytes) -> str:
     """Return the WAT `i32.const` instruction whose value consists of four characters."""
     return f"(i32.const {int.from_bytes(text, 'little')})"
+
+
+_CONTINUE_AFTER_CHUNK: Final = f"""(if (i32.gt_s (local.get $count) (i32.const 0)) (then
+      (local.set $total (i32.add (local.get $total) (local.get $count)))
+      (br_if $more (i32.and (i32.ge_u (local.get $count) (i32.const {_CHUNK_BYTES}))
+        (i32.lt_u (local.get $total) (local.get $size))))))"""
+
+
+def _in_chunks(name: str, function: str) -> str:
+    """Return a wrapper that repeats a call at an offset. In one call, a large write would end the process."""
+    return f"""(func (export "{name}") (param $descriptor i32) (param $buffer i32) (param $size i32)
+        (param $offset i64) (result i32) (local $count i32) (local $total i32)
+      (loop $more
+        (local.set $count (i32.sub (local.get $size) (local.get $total)))
+        (local.set $count (call {function} (local.get $descriptor)
+          (i32.add (local.get $buffer) (local.get $total))
+          (select (local.get $count) (i32.const {_CHUNK_BYTES})
+            (i32.lt_u (local.get $count) (i32.const {_CHUNK_BYTES})))
+          (i64.add (local.get $offset) (i64.extend_i32_u (local.get $total)))))
+        {_CONTINUE_AFTER_CHUNK})
+      (select (local.get $total) (local.get $count) (local.get $total)))"""
 
 
 _FILE_CONTROL_WAT: Final = f"""
@@ -322,6 +347,7 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
     (import "libc" "read" (func $read (param i32 i32 i32) (result i32)))
     (import "libc" "pread" (func $pread (param i32 i32 i32 i64) (result i32)))
+    (import "libc" "pwrite" (func $pwrite (param i32 i32 i32 i64) (result i32)))
     (import "libc" "preadv" (func $preadv (param i32 i32 i32 i64) (result i32)))
     (import "libc" "localtime_r" (func $localtime_r (param i32 i32) (result i32)))
     (import "libc" "gmtime_r" (func $gmtime_r (param i32 i32) (result i32)))
@@ -408,14 +434,19 @@ _MODULE_BODY_WAT: Final = f"""
       (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0))
       (global.set $omitting_access (i32.const 0)))
 
-    (func $is_pipe (param $descriptor i32) (result i32)
+    (func $has_type (param $descriptor i32) (param $type i32) (result i32)
       (local $found i32)
       (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
       (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.const 0))
       (drop (call $fstat_with_mode (local.get $descriptor) (local.get $found)))
       (global.set $stack (i32.add (local.get $found) (i32.const 160)))
       (i32.eq (i32.and (i32.load offset={_ST_MODE_OFFSET} (local.get $found)) (i32.const {0o170000}))
-        (i32.const {stat.S_IFIFO})))
+        (local.get $type)))
+
+    ;; WASI has no error for too many open files, so the host reports a lack of memory.
+    (func $name_descriptor_limit
+      (if (i32.eq (i32.load (call $errno)) (i32.const {_ENOMEM})) (then
+        (i32.store (call $errno) (i32.const {_EMFILE})))))
 
     ;; Only the host knows where an appending write has ended, so it keeps the offset of such a file.
     ;; The command fails for a pipe, and on a node of 0.2.0.
@@ -451,7 +482,7 @@ _MODULE_BODY_WAT: Final = f"""
         (return (call $seek_in_host (local.get $descriptor) (local.get $offset) (local.get $from)))))
       ;; Pipes are opened in append mode, so that other files need no test for being one.
       (if (local.get $appends) (then
-        (if (call $is_pipe (local.get $descriptor)) (then
+        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFIFO})) (then
           (i32.store (call $errno) (i32.const {_ESPIPE}))
           (return (i64.const -1))))
         (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
@@ -484,19 +515,31 @@ _MODULE_BODY_WAT: Final = f"""
         (if (call $fsync (local.get $descriptor)) (then
           (if (i32.eq (i32.load (call $errno)) (i32.const {_EINVAL})) (then  ;; it is not a file
             (i32.store (call $errno) (i32.const {_EIO})))))))))
+
+    ;; libc reads only one chunk of a regular file. Linux reads everything, and programs rely on that.
     (func (export "read") (param $descriptor i32) (param $to i32) (param $size i32) (result i32)
-      (local.set $size (call $read (local.get $descriptor) (local.get $to) (local.get $size)))
-      (if (i32.lt_s (local.get $size) (i32.const 0)) (then (call $reveal_error (local.get $descriptor))))
-      (local.get $size))
+      (local $count i32) (local $total i32)
+      (local.set $total (call $read (local.get $descriptor) (local.get $to) (local.get $size)))
+      (if (i32.lt_s (local.get $total) (i32.const 0)) (then (call $reveal_error (local.get $descriptor))))
+      (if (i32.and (i32.ge_s (local.get $total) (i32.const {_CHUNK_BYTES}))
+            (i32.lt_u (local.get $total) (local.get $size))) (then
+        (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFREG})) (then
+          (loop $more
+            (local.set $count (call $read (local.get $descriptor)
+              (i32.add (local.get $to) (local.get $total)) (i32.sub (local.get $size) (local.get $total))))
+            {_CONTINUE_AFTER_CHUNK})))))
+      (local.get $total))
 
     ;; After an error, libc copies and frees a list that it has not initialized, in its own frame.
     (func $clear_next_frames (local $frame i32)
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 256))))
       (memory.fill (local.get $frame) (i32.const 0) (i32.const 256))
       (global.set $stack (i32.add (local.get $frame) (i32.const 256))))
-    (func (export "pread") (param i32 i32 i32 i64) (result i32)
+    (func $read_chunk_at (param i32 i32 i32 i64) (result i32)
       (call $clear_next_frames)
       (call $pread (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+    {_in_chunks("pread", "$read_chunk_at")}
+    {_in_chunks("pwrite", "$pwrite")}
     (func (export "preadv") (param i32 i32 i32 i64) (result i32)
       (call $clear_next_frames)
       (call $preadv (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
@@ -546,9 +589,10 @@ def _refusing_empty_paths(name: str, parameters: list[str]) -> tuple[str, str]:
         if each == "path"
     )
     given = " ".join(f"(local.get {at})" for at in range(len(parameters)))
+    after = "(call $name_descriptor_limit)" if name in ("open", "openat", "opendir") else ""
     return (
         f'(import "libc" "{name}" (func $libc_{name} {kind}))',
-        f"(func ${name} {export} {kind} {checks} (call $libc_{name} {given}))",
+        f"(func ${name} {export} {kind} {checks} (call $libc_{name} {given}) {after})",
     )
 
 

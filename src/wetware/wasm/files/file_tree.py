@@ -468,13 +468,13 @@ class FileTree(TreeLocks):
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write all of the content at an offset, and return its length."""
         node = self._accessible_file_node(descriptor, writes=True)
-        if node.kind == abi.FILETYPE_CHARACTER_DEVICE:
+        if node.kind == abi.FILETYPE_CHARACTER_DEVICE or not content:
             return len(content)
         size = len(node.content)
         end = offset + len(content)
         if offset > size:
-            self._storage.resize(node, offset)
-            size = offset
+            self._storage.resize(node, end)  # in one step, or a refused write would leave the gap behind
+            size = end
         self._storage.prepare_write(node, end - size if end > size else 0, offset, end)
         node.write(offset, content)
         return len(content)

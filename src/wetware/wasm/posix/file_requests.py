@@ -9,7 +9,7 @@ import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
-from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
+from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
 from wetware.wasm.sandbox_access import (
     CHUNK_BYTES,
@@ -59,10 +59,10 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
         case "read":
             with _open_regular(files, path, 0, write=False) as file:
                 return FileReply(content=file.read_at(CHUNK_BYTES, offset))
-        case "create" | "write":
-            with _open_regular(
-                files, path, CREATE | TRUNCATE if operation == "create" else 0, write=True
-            ) as file:
+        case "create":
+            _create(files, path, content)
+        case "write":
+            with _open_regular(files, path, 0, write=True) as file:
                 _write_all(file, content, offset)
         case "replace":
             with _open_regular(files, path, 0, write=True) as file:
@@ -107,6 +107,21 @@ def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) ->
     if kind != abi.FILETYPE_REGULAR:
         raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)
     return files.open(path, flags, read=not write, write=write)
+
+
+def _create(files: ProcessFiles, path: str, content: bytes) -> None:
+    """Create or overwrite a file, or else leave it as it was."""
+    is_new = True
+    with contextlib.suppress(FileError):  # `open` reports it, or creates the file
+        files.stat(path, follow=False)
+        is_new = False
+    with _open_regular(files, path, CREATE, write=True) as file:
+        try:
+            _replace(file, len(content), lambda count, start: content[start : start + count])
+        except FileError:
+            if is_new:
+                files.unlink(path)
+            raise
 
 
 def _write_all(file: Description, content: bytes, offset: int) -> None:

@@ -8,6 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 from typing import TYPE_CHECKING, Final
 
@@ -16,22 +17,31 @@ from wetware.base.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED
 from wetware.wasm.buffers import CHUNK_BYTES, Chunks
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
-from wetware.wasm.files.file_types import MAX_PATH_BYTES
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
+from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.files.tree_storage import ENTRY_BYTES
 from wetware.wasm.traps import trap
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.descriptors import tree_of
+from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Sequence
 
     from wetware.wasm.caller import Caller
+    from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.file_tree import FileTree
 
 __all__ = ["put_file", "receive_files"]
 
 MAX_FILES: Final = 1 << 20
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
+
+_REASONS: Final = {
+    "exist": "the queue has that path: use another name",
+    "is-directory": "is-directory (it is a directory or a link): use another name",
+    "not-directory": "not-directory (its path leads through a file or a link): use another name",
+}
 
 
 def receive_files(caller: Caller, count: int, may_refuse: bool) -> str | Blocked:
@@ -114,6 +124,38 @@ def _initial_file(path: str, content: Chunks) -> InitialFile:
     )
 
 
+def _first_hidden(caller: Caller, tree: FileTree, files: Sequence[InitialFile]) -> str | None:
+    """Return the path of a file in whose place the program would read something else from a grant."""
+    store = caller.handles.files
+    if store is None:
+        return None
+    grants = Mounts(tree, store, granted_directories(caller)).grants
+    deepest_first = sorted(grants, key=len, reverse=True)
+    for path, content, _ in files:
+        absolute = posixpath.normpath(f"/{path.lstrip('/')}")
+        grant = next((each for each in deepest_first if f"{absolute}/".startswith(f"{each}/")), None)
+        if grant is not None:
+            with contextlib.suppress(FileError):  # what a grant lacks is looked up in the tree
+                if not _has_content(store, grants[grant], absolute[len(grant) + 1 :] or ".", content):
+                    return path
+    return None
+
+
+def _has_content(store: FileStore, directory: int, path: str, content: Chunks | bytearray) -> bool:
+    found = store.stat_at(directory, 1, path)
+    if found.filetype != abi.FILETYPE_REGULAR or found.size != len(content):
+        return False
+    expected = content if isinstance(content, Chunks) else Chunks(content)
+    descriptor = store.open(directory, 1, path, 0, read=True, write=False)
+    try:
+        return all(
+            store.read(descriptor, MAX_TRANSFER_BYTES, at) == expected.read(at, at + MAX_TRANSFER_BYTES)
+            for at in range(0, found.size, MAX_TRANSFER_BYTES)
+        )
+    finally:
+        store.close(descriptor)
+
+
 def _add_files(caller: Caller, files: Sequence[InitialFile]) -> str:
     """Add all files and return "", or add none and return why."""
     for path, _, is_data in files:
@@ -122,9 +164,14 @@ def _add_files(caller: Caller, files: Sequence[InitialFile]) -> str:
             return f"{path[:200]!r} cannot be written: that folder is for installed code: use another name"
     if (tree := tree_of(caller)) is not None:
         tree.user = caller.handles.user
+        if (hidden := _first_hidden(caller, tree, files)) is not None:
+            return (
+                f"{hidden[:200]!r} cannot be written: a granted directory has other content at that path, "
+                "which would hide it: use another name, or change the file in that directory"
+            )
         try:
             tree.add_initial_files(files)
         except RefusedFileError as error:
-            why = "the queue has that path: use another name" if error.code == "exist" else error.code
+            why = _REASONS.get(error.code, error.code)
             return _LIMIT_BY_ERRNO.get(error.number) or f"{error.path[:200]!r} cannot be written: {why}"
     return ""
