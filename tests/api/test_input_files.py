@@ -179,3 +179,17 @@ async def test_write_beyond_a_limit_leaves_the_files_as_they_were(node, isolatio
                 assert (await python.run(LISTING)).value == [{"d/old.txt": "old"}, ["d/old.txt"]]
         await python.files.write("filler", DATA)  # what the old content frees counts
         assert await python.files.read("filler") == DATA
+        await python.run("import os; os.symlink('target', 'link')")
+        with pytest.raises(OSError, match="No space left"):
+            await python.files.write("link", DATA)
+        assert (await python.files.readlink("link"), await python.files.read("link")) == ("target", b"")
+
+
+@pytest.mark.slow
+async def test_file_can_be_replaced_when_the_memory_is_nearly_full(node):
+    fill = "held = []\ntry:\n while True: held.append(bytes(1 << 20))\nexcept MemoryError: del held[-2:]"
+    async with node.interpreter(limits={"memory": 128 * MIB, "files": 64 * MIB}) as python:
+        await python.files.write("a", bytes(7 * len(DATA)))
+        await python.run(fill)
+        await python.files.write("a", DATA * 6)
+        assert await python.files.read("a") == DATA * 6

@@ -208,7 +208,8 @@ def bundle(random_):
 
 def _state(node):
     content = {name: _state(each) for name, each in node.content.items()} if node.is_folder else node.content
-    return node.inode, node.kind, node.modified, node.mode, node.names, node.version, node.space.used, content
+    place = node.name, node.folder_inode
+    return node.inode, node.kind, node.modified, node.mode, node.names, place, node.space.used, content
 
 
 def session(random_):

@@ -66,14 +66,17 @@ class Files:
     async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
         """Create or overwrite a file, and create its directories.
 
-        Bytes or text beyond the sandbox's limits leave the file as it was. After any other error, a part of
-        the content may remain.
+        Bytes or text beyond the sandbox's limits leave the file as it was. After any other error, it may
+        have a part of the content.
         """
-        is_new = False
-        if not isinstance(content, AsyncIterable):
-            content = as_bytes(content, "content")
-            if len(content) > CHUNK_BYTES:
-                is_new = not await self._check_room(path, len(content))
+        if isinstance(content, AsyncIterable):
+            await self._create(path, content)
+        elif len(whole := as_bytes(content, "content")) <= CHUNK_BYTES:
+            await self._create(path, whole)
+        else:
+            await self._write_large(path, whole)
+
+    async def _create(self, path: _Path, content: bytes | AsyncIterable[bytes]) -> None:
         chunks = _chunks(content)
         first = bytes(await anext(chunks, b""))
         try:
@@ -81,23 +84,33 @@ class Files:
         except FileNotFoundError:
             await self.mkdir(posixpath.dirname(path) or ".")
             await self._call("create", path, content=first)
-        try:
-            await self._write_from(path, len(first), chunks)
-        except OSError:
-            if is_new:
-                with contextlib.suppress(OSError):  # the first error says more
-                    await self._call("remove", path)
-            raise
+        await self._write_from(path, len(first), chunks)
 
-    async def _check_room(self, path: _Path, size: int) -> bool:
-        """Check that a file can have this size, and leave it as it was. Return False if it is missing."""
+    async def _write_large(self, path: _Path, content: bytes) -> None:
         try:
             old = (await self.stat(path)).size
         except FileNotFoundError:
+            await self._create_or_remove(path, content)
+            return
+        if len(content) > old:  # this takes all the space at once, while the old content is intact
+            await self._call("write", path, len(content) - 1, content[-1:])
+        await self._overwrite(path, len(content), content)
+
+    async def _create_or_remove(self, path: _Path, content: bytes) -> None:
+        try:
+            await self._create(path, content)
+        except OSError:
+            with contextlib.suppress(OSError):  # the first error says more
+                await self._call("shorten", path, 0)
+                if not await self._is_link(path):
+                    await self._call("remove", path)
+            raise
+
+    async def _is_link(self, path: _Path) -> bool:
+        try:
+            await self.readlink(path)
+        except OSError:
             return False
-        if size > old:
-            await self._call("write", path, size - 1, b"\0")
-            await self._call("shorten", path, old)
         return True
 
     async def _write_from(self, path: _Path, offset: int, chunks: AsyncIterator[memoryview]) -> None:

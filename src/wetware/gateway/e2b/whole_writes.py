@@ -129,8 +129,9 @@ async def _overwrite(files: Files, path: str, content: Content, effects: list[st
     effects.append(f"{path!r} may be missing, and its content left in {temporary!r}")
     try:
         await files.rename(target, temporary)
-    except OSError:  # its folder is read-only; `write` empties the file first
+    except OSError:  # its folder is read-only
         effects[-1] = f"{path!r} may have only the beginning of its new content"
+        await files.write(path, b"")
         await files.write(path, content.source)
     else:
         await files._overwrite(temporary, *content)  # noqa: SLF001 - not a public method

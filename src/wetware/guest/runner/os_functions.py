@@ -175,13 +175,14 @@ def install() -> None:
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
-    system.scandir = listings.scandir
     system.chmod = system.fchmod = chmod
     system.chown = system.fchown = chown
     system.lchown = partial(chown, follow_symlinks=False)
     # `shutil.rmtree` looks here to decide whether it can protect itself against symbolic links.
     os.supports_dir_fd.update((_open, mkdir, access, chmod, chown))
     os.supports_fd.update((chmod, chown))
+    os.supports_fd.update([listings.scandir] if os.scandir in os.supports_fd else [])
+    system.scandir = listings.scandir
     for supported in (os.supports_effective_ids, os.supports_follow_symlinks):
         supported.update([access] if _wasi_access in supported else [])
     if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.library_names import exact_library_name
 from wetware.base.units import format_size
-from wetware.errors import LimitError, WetwareError
+from wetware.errors import LimitError, LocalError
 from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.linking.link_record import LinkRecord
@@ -82,7 +82,7 @@ async def with_new_modules(
         raise UnlinkableError(last_failure[key])
     try:
         return await _linked(loader, state, limits, source, modules, key)
-    except WetwareError as error:
+    except (LocalError, LimitError) as error:  # not a `BrokenError`: the next compiler process may work
         last_failure.clear()
         last_failure[key] = str(error)
         raise
