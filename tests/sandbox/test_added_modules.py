@@ -382,6 +382,25 @@ async def test_upgrade_of_an_imported_package_keeps_the_old_one_whole_and_says_s
         assert (await session.run("import shapes.more._area")).ok
 
 
+async def test_native_module_of_an_upgrade_stays_out_of_an_imported_pure_package(node, index, module):
+    make_wheel(index, "shapes", "1", files={"shapes/__init__.py": ""})
+    make_wheel(index, "shapes", "2", files={"shapes/__init__.py": "", LIBRARY: module}, tag=TAG)
+    async with node.interpreter(installable=["shapes"], **LONG) as session:
+        assert (await session.run("%pip install shapes==1\nimport shapes")).ok
+        assert "keep its old version" in (await session.run("%pip install shapes==2")).stderr
+        assert "was upgraded after" in (await session.run("import shapes._area")).stderr
+
+
+async def test_snippet_finds_an_installed_program_by_its_name(node):
+    source = (
+        "import os, shutil, subprocess; os.chmod('/usr/local/bin/tool', 0o755)\n"
+        "shutil.which('tool'), subprocess.check_output(['tool'], text=True)"
+    )
+    async with node.interpreter(**LONG) as session:
+        await session.files.write("/usr/local/bin/tool", "#!/usr/bin/python\nprint(42)")
+        assert (await session.run(source)).value == ["/usr/local/bin/tool", "42\n"]
+
+
 @pytest.mark.usefixtures("shapes")
 async def test_module_that_a_snippet_installs_by_itself_is_there_in_the_next_one(node):
     async with node.interpreter(installable=["shapes"], **LONG) as session:

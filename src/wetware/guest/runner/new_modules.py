@@ -63,6 +63,8 @@ _problem: Final = [""]
 _folder_time: Final = [0]
 _versions: Final[dict[str, str]] = {}
 """The last known package and `RECORD` line of each module, by its path in `site-packages`."""
+_releases: Final[dict[str, str]] = {}
+"""The last known version of each package, also of those without native modules."""
 _outdated: Final[dict[str, ModuleType]] = {}
 """The imported top-level packages whose native modules were replaced afterwards."""
 
@@ -90,10 +92,13 @@ def _read_package(folder: Path) -> bool:
         lines = (folder / "RECORD").read_text("utf-8", "replace").splitlines() if is_native else []
     except OSError:
         return False
+    package, _, release = folder.name.lower().partition("-")
+    is_upgrade = _releases.get(package, release) != release
+    _releases[package] = release
     for line in lines:
         path, version = line.partition(",")[0], f"{folder.name} {line}"
         if path.endswith(".so") and _versions.get(path) != version:
-            if path in _versions:
+            if is_upgrade or path in _versions:
                 _note_upgrade(path.partition("/")[0].partition(".")[0])
             _versions[path] = version
             UNLINKED[:] = [_Attempt.NEXT_SNIPPET]

@@ -175,6 +175,7 @@ def install() -> None:
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
+    system.defpath = system.path.defpath = "/usr/local/bin:/usr/bin:/bin"  # a snippet has no `PATH`
     system.chmod = system.fchmod = chmod
     system.chown = system.fchown = chown
     system.lchown = partial(chown, follow_symlinks=False)

@@ -48,7 +48,7 @@ EMSCRIPTEN_MARK: Final = b"\0" + leb(1 + len(_EMSCRIPTEN_SECTION)) + name_bytes(
 """A custom section to append to a library from an Emscripten wheel. Nothing else in it names its libc."""
 _CUSTOM, _TYPE, _IMPORT, _FUNCTION, _GLOBAL, _EXPORT, _START, _ELEMENT = 0, 1, 2, 3, 6, 7, 8, 9
 _CODE, _DATA, _DATA_COUNT, _TAG = 10, 11, 12, 13
-_INTERFACE_SECTIONS: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT))
+_INTERFACE_SECTIONS: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT, _START))
 _DYLINK_SIZES, _DYLINK_IMPORTS = 1, 4
 _WEAK_FLAG: Final = 1
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
@@ -114,7 +114,7 @@ class SharedLibrary:
     # --- reading
     @classmethod
     def read(cls, name: str, source: Buffer, *, interface: bool = False) -> SharedLibrary:
-        """Parse a library. If `interface` is true, accept any module, and parse only its imports and exports.
+        """Parse a library. If `interface` is true, accept any module, and parse only its declarations.
 
         Raises `UnlinkableError`, and the errors of `Cursor`.
         """

@@ -94,6 +94,8 @@ def _split(data: Buffer) -> CompilationUnits:
 
 
 def _is_compiled_separately(module: SharedLibrary) -> bool:
+    if module.start is not None:  # compiled alone, it would be deferred (`loading/preparation.py`) for ever
+        return False
     # Even a small library is a unit: otherwise each set of packages would compile it again.
     is_library = any(each.module == ADDRESSES_MODULE for each in module.imports)
     return is_library or module.code_bytes >= _MIN_UNIT_BYTES
