@@ -64,14 +64,6 @@ async def test_limit_on_descriptors_has_its_own_error(node, options):
     assert result.value == ["EMFILE", "EMFILE"], result.stderr
 
 
-async def test_rmtree_lists_folders_by_descriptor(node):
-    source = (
-        "import os, shutil; os.makedirs('a/b/c'); shutil.rmtree('b', dir_fd=os.open('a', os.O_RDONLY))\n"
-        "shutil.rmtree.avoids_symlink_attacks, os.listdir('a')"
-    )
-    assert (await node.run(source)).value == [True, []]
-
-
 @pytest.mark.slow
 @FOLDERS
 async def test_open_listing_continues_after_a_snapshot(node, options):

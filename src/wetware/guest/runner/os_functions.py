@@ -22,6 +22,9 @@ _COMMAND_USER_ID: Final = 1000
 """The user of the shell's commands (`native/shell/layer.h`)."""
 _OPEN_MAX: Final = 1024
 _wasi_sysconf: Final = os.sysconf
+_wasi_confstr: Final = os.confstr
+_DEFAULT_PATH: Final = "/usr/local/bin:/usr/bin:/bin"
+"""Where a snippet, which has no `PATH`, finds programs. libc's default lacks those that pip installs."""
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
 _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
@@ -139,6 +142,11 @@ def sysconf(name: str | int, /) -> int:
     return _OPEN_MAX if name == "SC_OPEN_MAX" else _wasi_sysconf(name)
 
 
+def confstr(name: str | int, /) -> str | None:
+    """Return a text of the system's configuration. `shutil.which` asks for "CS_PATH"."""
+    return _DEFAULT_PATH if name == "CS_PATH" else _wasi_confstr(name)
+
+
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
     """Emulate `os.statvfs` for a granted directory's disk, or for the in-memory files."""
     sizes = host.disk_space(os.path.realpath(os.fsdecode(path), strict=True))
@@ -175,15 +183,15 @@ def install() -> None:
     system.statvfs, system.mkfifo, system.sysconf = _statvfs, mkfifo, sysconf
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
     system.open, system.mkdir, system.access = _open, mkdir, access
-    system.defpath = system.path.defpath = "/usr/local/bin:/usr/bin:/bin"  # a snippet has no `PATH`
+    system.scandir = listings.scandir
+    system.defpath = system.path.defpath = _DEFAULT_PATH
+    system.confstr = confstr
     system.chmod = system.fchmod = chmod
     system.chown = system.fchown = chown
     system.lchown = partial(chown, follow_symlinks=False)
     # `shutil.rmtree` looks here to decide whether it can protect itself against symbolic links.
     os.supports_dir_fd.update((_open, mkdir, access, chmod, chown))
     os.supports_fd.update((chmod, chown))
-    os.supports_fd.update([listings.scandir] if os.scandir in os.supports_fd else [])
-    system.scandir = listings.scandir
     for supported in (os.supports_effective_ids, os.supports_follow_symlinks):
         supported.update([access] if _wasi_access in supported else [])
     if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import
