@@ -144,13 +144,12 @@ def test_random_calls_give_the_same_results_on_both_routes_and_stay_inside(tmp_p
     assert outcomes[0] == outcomes[1]
 
 
-def test_walker_follows_a_bounded_length_of_links(tmp_path, monkeypatch):
-    use_walker(monkeypatch)
-    with granted_store(tmp_path) as store, store.lock:
-        for name, following in ("x", "y"), ("y", "z"), ("z", "a"):
-            (tmp_path / "w" / name).symlink_to("d/../" * 800 + following)
-        assert store.stat_at(3, 1, "y").filetype == abi.FILETYPE_REGULAR
-        assert error_of(store.stat_at, 3, 1, "x") == "loop"
+def test_both_routes_follow_forty_long_links(store, tmp_path):
+    for number in range(41):
+        following = f"link{number - 1}" if number else "a"
+        (tmp_path / "w" / f"link{number}").symlink_to("d/../" * 100 + following)
+    assert store.stat_at(3, 1, "link39").filetype == abi.FILETYPE_REGULAR
+    assert error_of(store.stat_at, 3, 1, "link40") == "loop"
 
 
 def test_file_with_a_lease_is_opened_once_that_is_given_up(store, tmp_path):

@@ -21,7 +21,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError, file_error
-from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS
+from wetware.wasm.files.tree_paths import MAX_LINKS
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def _walk(folders: list[int], path: bytes, flags: int) -> int:
     follows_last = not (flags & os.O_NOFOLLOW or is_exclusive)
     pending = _reversed_names(path)
     os.lstat(b".", dir_fd=folders[0])  # like the kernel, refuse a start that is not a searchable folder
-    links = link_bytes = 0
+    links = 0
     while True:
         name = pending.pop()
         if name == b"..":
@@ -116,8 +116,7 @@ def _walk(folders: list[int], path: bytes, flags: int) -> int:
         target = _target_of(folders[-1], name) if pending or follows_last else None
         if target is not None:
             links += 1
-            link_bytes += len(target)
-            if links > MAX_LINKS or link_bytes > MAX_LINK_BYTES:
+            if links > MAX_LINKS:  # the kernel's bound: with a lower one, a valid path would fail at random
                 raise FileError(abi.ELOOP)
             pending += _reversed_names(target)
         elif not pending:
