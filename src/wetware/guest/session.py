@@ -386,7 +386,8 @@ def forget_host(why: str) -> None:
 async def _find_granted_object(name: str) -> Proxy:
     if not _host and not is_relayed():
         await _share_login()
-    return (await _log_in(LOGIN_TIMEOUT_SECONDS)).capability(name)
+    # Like the call itself, this has no timeout: a busy program would miss a reply that has long arrived.
+    return (await _log_in(None)).capability(name)
 
 
 async def _share_login() -> None:
@@ -396,12 +397,12 @@ async def _share_login() -> None:
         await finished.wait()
     _logins[loop] = asyncio.Event()
     try:
-        await _log_in(LOGIN_TIMEOUT_SECONDS)
+        await _log_in(None)
     finally:
         _logins.pop(loop).set()
 
 
-async def _log_in(seconds: float) -> Host:
+async def _log_in(seconds: float | None) -> Host:
     loop = cast("GuestLoop", asyncio.get_running_loop())
     if not _connection:
         require_sandbox()
