@@ -131,10 +131,10 @@ def _first_hidden(caller: Caller, tree: FileTree, files: Sequence[InitialFile]) 
         return None
     grants = Mounts(tree, store, granted_directories(caller)).grants
     deepest_first = sorted(grants, key=len, reverse=True)
-    for path, content, _ in files:
+    for path, content, is_data in files:
         absolute = posixpath.normpath(f"/{path.lstrip('/')}")
         grant = next((each for each in deepest_first if f"{absolute}/".startswith(f"{each}/")), None)
-        if grant is not None:
+        if grant is not None and not is_data:  # a queue's directories are meant to hide a program's files
             with contextlib.suppress(FileError):  # what a grant lacks is looked up in the tree
                 if not _has_content(store, grants[grant], absolute[len(grant) + 1 :] or ".", content):
                     return path
