@@ -33,7 +33,8 @@ def test_file_matches_a_bytearray_and_earlier_saves_stay_unchanged(seed):
             case "write":
                 content = rng.randbytes(size)
                 tree.write(file, content, at)
-                model.extend(bytes(max(0, at - len(model))))
+                if content:  # as on Linux, an empty write does not extend the file
+                    model.extend(bytes(max(0, at - len(model))))
                 model[at : at + size] = content
             case "resize":
                 tree.set_size(file, at)

@@ -29,7 +29,7 @@ async def test_compiler_takes_the_result_of_another_if_it_may_wait(
 
     both_compile = asyncio.Barrier(2)
     monkeypatch.setattr(compiler.Compiler, "waits_for_others", waits)
-    monkeypatch.setattr(compiler.Compiler, "_cache_key", lambda *_, **__: key)
+    monkeypatch.setattr(compiler.Compiler, "cache_key", lambda *_, **__: key)
     monkeypatch.setattr(compiler.Compiler, "_compile_in_child", compile_in_child)
     compilers = [compiler.Compiler(None, compiler.open_cache(tmp_path / "cache")) for _ in range(2)]
     loading = (

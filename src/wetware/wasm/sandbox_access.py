@@ -104,7 +104,8 @@ class FileRequest(NamedTuple):
     """An operation on a path. Nothing stays open afterwards.
 
     - "read" returns `CHUNK_BYTES` from `offset`, or fewer at the end of the file.
-    - "create" is like "replace" with `content`, but creates a missing file; "write" writes it at `offset`.
+    - "create" creates or truncates the file, and writes `content`; "write" writes it at `offset`. Without an
+      offset, "create" succeeds whole or not at all.
     - "replace" gives an existing file the `content`, or else that of the file `target`, whole or not at all.
       The file keeps its permissions and links. `target` may have `MAX_REPLACEMENT_BYTES`.
     - "shorten" removes the content from `offset` on.

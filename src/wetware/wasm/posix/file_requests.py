@@ -9,7 +9,7 @@ import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
-from wetware.wasm.posix.process_files import CREATE, DIRECTORY, ProcessFiles
+from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
 from wetware.wasm.sandbox_access import (
     CHUNK_BYTES,
@@ -59,10 +59,12 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
         case "read":
             with _open_regular(files, path, 0, write=False) as file:
                 return FileReply(content=file.read_at(CHUNK_BYTES, offset))
-        case "create":
+        case "create" if not offset:
             _create(files, path, content)
-        case "write":
-            with _open_regular(files, path, 0, write=True) as file:
+        case "create" | "write":
+            with _open_regular(
+                files, path, CREATE | TRUNCATE if operation == "create" else 0, write=True
+            ) as file:
                 _write_all(file, content, offset)
         case "replace":
             with _open_regular(files, path, 0, write=True) as file:
