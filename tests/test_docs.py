@@ -1,19 +1,14 @@
-"""Tests of the documentation: its examples run, its links resolve, and its reference pages are complete."""
+"""Tests of the documentation: its links resolve, and its reference pages are complete.
 
-import os
+The tests in `manual/` run its code.
+"""
+
 import re
 import runpy
-import shlex
-import subprocess
-import sys
-from pathlib import Path
 
 import pytest
-from guests_fixtures import NEEDS_PYTHON_GUESTS, PYTHON_GUESTS
+from manual_pages import DOCUMENTS, FENCE, ROOT, anchor_of
 
-ROOT = Path(__file__).parent.parent
-DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").glob("**/*.md")])
-FENCE = re.compile(r"^```(\S*)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 LANGUAGES = {
     "python",
     "sh",
@@ -35,66 +30,6 @@ LANGUAGES = {
 }
 
 
-def blocks():
-    for document in DOCUMENTS:
-        text = document.read_text(encoding="utf-8")
-        for found in FENCE.finditer(text):
-            line = text.count("\n", 0, found.start()) + 1
-            yield document, line, found[1], bool(found[2]), found[3]
-
-
-def marks_of(document, code):
-    # The first example to run may have to build the guest interpreter.
-    is_introduction = document.name in {"README.md", "quickstart.md"}
-    return PYTHON_GUESTS if is_introduction else [*PYTHON_GUESTS, pytest.mark.slow]
-
-
-RUNNABLE = [
-    pytest.param(
-        *(language, code),
-        id=f"{document.relative_to(ROOT)}:{line}",
-        marks=marks_of(document, code),
-    )
-    for document, line, language, run, code in blocks()
-    if run
-]
-
-
-@pytest.fixture
-def shell(tmp_path):
-    """Return an environment in which `ww` and `python` use this source tree."""
-    ww = tmp_path / "ww"
-    start = "from wetware.cli.main import main; main()"
-    ww.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -c "{start}" "$@"\n')
-    ww.chmod(0o755)
-    (tmp_path / "python").symlink_to(sys.executable)
-    kept = {name: value for name, value in os.environ.items() if name[:3] != "WW_" or name == "WW_CACHE"}
-    return {
-        **kept,
-        "PATH": f"{tmp_path}:{os.environ['PATH']}",
-        "PYTHONPATH": str(ROOT / "src"),
-        "LANG": "C.UTF-8",
-        "WW_DATA": str(tmp_path / "data"),
-    }
-
-
-@pytest.mark.parametrize(("language", "code"), RUNNABLE)
-def test_each_runnable_example_in_the_documentation_succeeds(language, code, shell):
-    command = {
-        "python": [sys.executable, "-W", "error", "-c", code],
-        "sh": ["sh", "-eu", "-c", code],
-    }[language]
-    done = subprocess.run(
-        command, cwd=ROOT, env=shell, capture_output=True, text=True, timeout=390, check=False
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "Traceback" not in done.stderr
-
-
-def test_documentation_contains_runnable_examples_in_both_python_and_shell():
-    assert {"python", "sh"} <= {param.values[0] for param in RUNNABLE}
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
 def test_code_blocks_are_closed_and_name_their_language(document):
@@ -113,9 +48,8 @@ def test_relative_links_point_to_existing_files(document):
 
 
 def anchors_of(document):
-    """Return the anchors that GitHub and the site derive from a document's headings."""
     headings = re.findall(r"^#+ (.+)$", FENCE.sub("", document.read_text(encoding="utf-8")), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return set(map(anchor_of, headings))
 
 
 @pytest.mark.slow
@@ -174,15 +108,6 @@ def test_documented_json_summary_has_the_required_keys():
 
 def page(name):
     return (ROOT / "docs" / name).read_text(encoding="utf-8")
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(400)  # it may have to build the guest interpreter
-@NEEDS_PYTHON_GUESTS
-def test_quickstart_examples_run_in_one_session(shell):
-    examples = [found[3] for found in FENCE.finditer(page("tutorials/quickstart.md"))]
-    assert len(examples) >= 5
-    test_each_runnable_example_in_the_documentation_succeeds("python", "\n".join(examples), shell)
 
 
 def test_api_reference_lists_every_public_name():

@@ -6,8 +6,7 @@ import subprocess
 import sys
 
 import pytest
-
-from test_docs import ROOT, blocks
+from manual_pages import ROOT, all_blocks
 
 # Each comment names the error that its line must have: mypy reports a comment that is not needed.
 MISTAKES = """
@@ -47,12 +46,11 @@ async def main(node: wetware.Node, remote: wetware.RemoteNode) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_runnable_examples_pass_a_type_check_that_finds_typical_mistakes(tmp_path):
-    for document, line, language, is_runnable, code in blocks():
-        if is_runnable and language == "python":
-            name = re.sub(r"\W", "_", f"{document.relative_to(ROOT)}_{line}")
-            (tmp_path / f"{name}.py").write_text(
-                "\n" * line + code
-            )  # errors then have the page's line numbers
+    for block in all_blocks():
+        if block.is_runnable and block.language == "python":
+            name = re.sub(r"\W", "_", block.place)
+            # With these empty lines, errors have the page's line numbers.
+            (tmp_path / f"{name}.py").write_text("\n" * block.line + block.code)
     assert any(tmp_path.glob("*.py"))
     (tmp_path / "mistakes.py").write_text(MISTAKES)
     checks = "--check-untyped-defs", "--strict-equality", "--warn-unused-ignores"

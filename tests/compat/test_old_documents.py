@@ -65,7 +65,7 @@ def documented_programs(tree: Path) -> list[tuple[str, str]]:
 def test_programs_documented_in_earlier_versions_still_run(before, run, blocks):
     found = documented_programs(before)
     assert {"python", "sh"} == {language for language, _ in found}
-    if blocks == "changed":  # `test_docs.py` runs the others, but with the current `examples/`
+    if blocks == "changed":  # `tests/manual` runs the others, but with the current `examples/`
         current = documented_programs(ROOT)
         found = [block for block in found if block not in current or "examples/" in block[1]]
     for language, code in found:

@@ -15,7 +15,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-__all__ = ["Home", "Host", "Internet", "Network", "unavailable_reason"]
+__all__ = ["Home", "Host", "Internet", "Network", "ip", "unavailable_reason"]
 
 
 def ip(*words, check=True):
