@@ -15,6 +15,7 @@ from wetware.base.deadline import Deadline
 from wetware.errors import NotRunnableError
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation.code import WorkerCodeCache
+from wetware.wasm.isolation.guest import IsolatedGuest
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 EMPTY = b'(module (func (export "_start")))'
@@ -34,14 +35,22 @@ async def test_clock_starts_when_the_worker_is_ready(node):
     assert await process.monitor() == Limit("deadline", 0.01, 0.01)
 
 
-@pytest.mark.usefixtures("fresh_node")
-async def test_setup_of_a_cold_worker_counts_only_for_budgets(node):
+async def test_setup_of_a_cold_worker_counts_only_for_budgets(node, monkeypatch):
     await node.run(EMPTY, isolation="process")  # the spare workers are not prepared for Python
+    setups = {}
+    on_ready = IsolatedGuest.on_ready
+
+    def record_setup(guest, cpu_ns, *layers):
+        setups[guest] = cpu_ns - guest._cpu_before
+        on_ready(guest, cpu_ns, *layers)
+
+    monkeypatch.setattr(IsolatedGuest, "on_ready", record_setup)
     async with node.interpreter(isolation="process", limits={"total_cpu": 1000}) as python:
         await python.run("1")
         process = steps_of(python).process
         (budget,) = process.entry.budgets
-    assert 0 < process.fiber.cpu_ns < budget.spent / 2
+    assert process.fiber.cpu_ns > 0
+    assert budget.spent - process.fiber.cpu_ns == setups[process.fiber] > 0
 
 
 @pytest.mark.parametrize("case", ["new worker", "reused worker", "extensible deadline"])
