@@ -32,6 +32,11 @@ class Block:
     def place(self):
         return f"{self.document.relative_to(ROOT)}:{self.line}"
 
+    @property
+    def commands(self):
+        """The script that a `console` block shows after its prompts, without the output."""
+        return "".join(re.findall(r"(?m)^\$ ((?:.*\\\n)*.*\n)", self.code))
+
     def inside(self, program):
         """Return a program in which this block replaces the line `BLOCK`, with that line's indentation."""
         filled, count = re.subn(
@@ -75,7 +80,7 @@ def all_blocks():
 def blocks_at(link):
     """Return the blocks of a page, such as "guides/jobs.md", or of the section that follows a `#`."""
     page, _, section = link.partition("#")
-    return [block for block in blocks_of(DOCS / page) if section in {"", block.section}]
+    return [block for block in blocks_of((DOCS / page).resolve()) if section in {"", block.section}]
 
 
 def needs_recipe(block):
