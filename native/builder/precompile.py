@@ -89,7 +89,7 @@ async def native_code_of(
     with_images = engine.create_companion_engine(ImageMemories())
     compiler = Compiler(engine, open_cache(None)).create_interpreter_compiler(with_images)
     try:
-        base = await runner.component_path(compiler, ComponentLinkage(with_images, engine))
+        base = await runner.component_path(compiler, ComponentLinkage(with_images))
         with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
             say(f"linking {len(libraries)} native modules")
             units = prepare_linking(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))()
