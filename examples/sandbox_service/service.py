@@ -22,14 +22,14 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-import wetware
+from wetware import AsyncSandbox, Limits, Node
 from wetware.errors import LimitError, LocalError
 
 SLOTS, QUEUE, EACH = 8, 100, 4
 CPU, WINDOW = 20.0, 60.0
-LIMITS = wetware.Limits(memory="128MiB", cpu="5s", deadline="20s", output="1MiB")
-SESSIONS, IDLE = 20, "5m"
-SESSION_LIMITS = wetware.Limits(memory="128MiB", output="1MiB")
+LIMITS = Limits(memory="128MiB")
+STEP_LIMITS = Limits(cpu="5s", deadline="20s", output="1MiB")
+SESSIONS = 20
 MAX_REQUEST = 1 << 20
 CONNECTIONS = 200
 
@@ -43,13 +43,12 @@ class RefusedError(Exception):
 
 
 class Service:
-    """Runs snippets on a node, within quotas."""
+    """Runs snippets in sandboxes, within quotas. They run on `node`, by default in this program."""
 
-    def __init__(self, node: wetware.Node) -> None:
+    def __init__(self, node: Node | None = None) -> None:
         self.node = node
         self.slots = asyncio.Semaphore(SLOTS)
-        self.sessions: dict[tuple[str, str], Any] = {}
-        self.starting = asyncio.Lock()
+        self.sessions: dict[tuple[str, str], AsyncSandbox] = {}
         self.waiting = 0  # snippets that are running or waiting for a slot
         self.running: Counter[str] = Counter()
         self.used: Counter[str] = Counter()  # CPU time in this window, in microseconds
@@ -60,24 +59,21 @@ class Service:
             await asyncio.sleep(WINDOW)
             self.used.clear()
 
-    async def session(self, user: str, name: str) -> Any:
-        """Return the interpreter of a user's session, resuming it if it was saved."""
-        async with self.starting:
-            python = self.sessions.get((user, name))
-            if python is not None and not python.alive:  # for example, after `sys.exit`
-                del self.sessions[user, name]
-                await python.close()
-                python = None
-            if python is None:
-                if sum(owner == user for owner, _ in self.sessions) >= SESSIONS:
-                    raise RefusedError(429, f"you have {SESSIONS} sessions; go on with one of them")
-                kept = self.node.interpreter(keep=f"{user}/{name}", idle=IDLE, limits=SESSION_LIMITS)
-                python = self.sessions[user, name] = await kept.__aenter__()
-            return python
+    def sandbox(self, name: str | None = None) -> AsyncSandbox:
+        """Return a sandbox, which starts at its first use. One with a name continues from its last save."""
+        return AsyncSandbox(name=name, cluster=self.node, limits=LIMITS, step_limits=STEP_LIMITS)
+
+    def session(self, user: str, name: str) -> AsyncSandbox:
+        """Return the sandbox of a user's session."""
+        if (user, name) not in self.sessions:
+            if sum(owner == user for owner, _ in self.sessions) >= SESSIONS:
+                raise RefusedError(429, f"you have {SESSIONS} sessions; go on with one of them")
+            self.sessions[user, name] = self.sandbox(f"{user}/{name}")
+        return self.sessions[user, name]
 
     async def close(self) -> None:
         """Save all sessions."""
-        await asyncio.gather(*(python.close() for python in self.sessions.values()), return_exceptions=True)
+        await asyncio.gather(*(box.close() for box in self.sessions.values()), return_exceptions=True)
 
     async def run(self, user: str, asked: dict[str, Any]) -> dict[str, Any]:
         if self.used[user] >= CPU * 1e6:
@@ -92,10 +88,10 @@ class Service:
             async with self.slots:
                 source, stdin = asked["source"], asked.get("stdin", "")
                 if name := asked.get("session"):
-                    python = await self.session(user, str(name))
-                    result = await python.run(source, stdin=stdin, timeout=LIMITS.deadline)
+                    result = await self.session(user, str(name)).run(source, stdin=stdin)
                 else:
-                    result = await self.node.run(source, stdin=stdin, limits=LIMITS)
+                    async with self.sandbox() as box:
+                        result = await box.run(source, stdin=stdin)
         finally:
             self.waiting -= 1
             self.running[user] -= 1
@@ -178,10 +174,11 @@ async def main() -> None:
     parser.add_argument("--port", type=int, default=8000)
     options = parser.parse_args()
     keys = keys_in(options.users)
-    async with wetware.Node() as node, asyncio.TaskGroup() as group:
-        service = Service(node)
+    async with asyncio.TaskGroup() as group:
+        service = Service()
         server = Server(("127.0.0.1", options.port), service, keys)
-        await node.run("pass")  # the first run builds the interpreter, which takes minutes
+        async with service.sandbox() as box:
+            await box.run("pass")  # the first sandbox may build the interpreter, which takes minutes
         print(f"ready on http://127.0.0.1:{server.server_port}", flush=True)
         group.create_task(service.forget())
         try:

@@ -14,7 +14,7 @@ from django.http import HttpRequest, JsonResponse
 from django.urls import path
 from django.views.decorators.http import require_POST
 
-import wetware
+from wetware import Sandbox
 
 settings.configure(
     ALLOWED_HOSTS=["localhost", "127.0.0.1"],
@@ -63,12 +63,8 @@ class Orders:
 
 @require_POST
 def run_script(request: HttpRequest, customer: str) -> JsonResponse:
-    result = wetware.run(
-        request.body.decode(errors="replace"),
-        capabilities={"orders": Orders(customer)},
-        call_in="caller",
-        isolation="auto",
-    )
+    with Sandbox(capabilities={"orders": Orders(customer)}, limits={"memory": "256MiB"}) as box:
+        result = box.run(request.body.decode(errors="replace"), timeout="30s")
     if not result.ok:
         transaction.set_rollback(True)
         return JsonResponse({"error": result.stderr or str(result.reason)}, status=422)

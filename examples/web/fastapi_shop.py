@@ -17,7 +17,7 @@ from sqlalchemy.exc import PendingRollbackError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-import wetware
+from wetware import AsyncSandbox
 
 # SQLite has one writer at a time.
 engine = create_async_engine("sqlite+aiosqlite:///shop.db", connect_args={"timeout": 30})
@@ -39,9 +39,10 @@ class Order(Base):
 class Orders:
     """One customer's orders. A script can call the public methods, and nothing else."""
 
-    def __init__(self, customer: str, session: AsyncSession) -> None:
-        self._customer, self._session = customer, session
-        self._lock = asyncio.Lock()  # a script can make several calls at once; a session serves only one
+    def __init__(self, customer: str, session: AsyncSession, lock: asyncio.Lock) -> None:
+        self._customer = customer
+        self._session = session
+        self._lock = lock  # a script can make several calls at once; a session serves only one
 
     async def add(self, product: str, count: int) -> None:
         if not 1 <= count <= 100:
@@ -57,11 +58,10 @@ class Orders:
 
 
 @asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
     async with engine.begin() as connection:
         await connection.run_sync(Base.metadata.create_all)
-    async with wetware.Node() as app.state.node:
-        yield
+    yield
     await engine.dispose()
 
 
@@ -70,16 +70,16 @@ app = FastAPI(lifespan=lifespan)
 
 @app.post("/{customer}/script")
 async def run_script(customer: str, request: Request) -> JSONResponse:
+    source = (await request.body()).decode(errors="replace")
+    lock = asyncio.Lock()
     async with AsyncSession(engine) as session:
-        result = await app.state.node.run(
-            (await request.body()).decode(errors="replace"),
-            capabilities={"orders": Orders(customer, session)},
-            call_in="caller",
-            isolation="auto",
-        )
+        granted = {"orders": Orders(customer, session, lock)}
+        async with AsyncSandbox(capabilities=granted, limits={"memory": "256MiB"}) as box:
+            result = await box.run(source, timeout="30s")
         try:
-            await (session.commit() if result.ok else session.rollback())
-        except PendingRollbackError:  # the end of a script cancels the calls that it has not awaited
+            async with lock:  # a cancelled call may still be using the session
+                await (session.commit() if result.ok else session.rollback())
+        except PendingRollbackError:  # closing the sandbox cancels the calls that the script has not awaited
             return JSONResponse(
                 {"error": "a call failed or was not awaited; nothing was saved"}, status_code=422
             )
