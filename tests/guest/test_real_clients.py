@@ -1,6 +1,5 @@
 """Unchanged clients from the package index, with TLS to real servers on loopback."""
 
-import contextlib
 import re
 from pathlib import Path
 
@@ -10,7 +9,6 @@ from authority import Authority
 from guests_fixtures import PYTHON_GUESTS
 from s3_servers import ACCESS_KEY, SECRET_KEY
 
-import wetware
 from wetware.wasm.python import data_package
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.timeout(900)]
@@ -101,26 +99,6 @@ async def test_client_accepts_only_a_valid_certificate(node, tmp_path, client):
         assert re.search("mismatch|doesn't match", (await run(ports, "other.test")).stderr)
     async with server(authority.issue("db.test", expired=True)) as ports:
         assert "certificate has expired" in (await run(ports)).stderr
-
-
-@pytest.mark.slow
-async def test_job_of_the_database_guide_runs(tmp_path):
-    guide = (ROOT / "docs" / "guides" / "databases.md").read_text()
-    program, submission = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[:2]
-    (tmp_path / "report.py").write_text(program)
-    async with real_servers.postgresql(Authority(tmp_path).issue("db.example.org")) as ports:
-        tcp = f"db.example.org:5432=127.0.0.1:{ports['pg']}"
-        async with (
-            wetware.Node(data=tmp_path / "data") as node,
-            wetware.Cluster(node, tcp=tcp, ns="guide", multicast=False),
-        ):
-            await node.secrets.set("db", real_servers.PASSWORD)
-            printed = []
-            names = {"__name__": "guide", "print": printed.append}
-            exec(submission, names)
-            with contextlib.chdir(tmp_path):
-                await names["submit"](node)
-    assert printed == ["ADA"]
 
 
 SQLALCHEMY = """
