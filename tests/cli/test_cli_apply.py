@@ -516,9 +516,7 @@ def test_documented_ci_script_deploys_and_a_broken_release_prunes_nothing(fleet,
         "WW_PEERS": node.address,
         "WW_RUNTIME": str(fleet.folder / "elsewhere"),
     }
-    script = f'ww() {{ "{sys.executable}" -m wetware "$@"; }}\n' + documented(
-        "guides/deploying-from-ci.md", "sh"
-    )
+    script = f'ww() {{ "{sys.executable}" -m wetware "$@"; }}\n' + documented("guides/deploying.md", "sh")
     output = subprocess.check_output(["/bin/sh", "-c", script], env=env, cwd=file.parent, text=True)
     assert "web: http://127.0.0.1:" in output
 
