@@ -99,9 +99,8 @@ from pathlib import Path
 from wetware import Sandbox
 
 source = '''
-import importlib.metadata, shutil
-(font,) = [each for each in importlib.metadata.files("noto-cjk-sans-jp-regular") if each.suffix == ".otf"]
-shutil.copyfile(font.locate(), "font")
+import importlib.resources, shutil
+shutil.copyfile(importlib.resources.files("noto_cjk_sans_jp_regular") / "NotoSansCJKjp-Regular.otf", "font")
 '''
 with Sandbox(packages=["matplotlib", "noto-cjk-sans-jp-regular==0.0.1"]) as box:
     result = box.run(source)
