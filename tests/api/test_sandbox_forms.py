@@ -4,12 +4,13 @@ import errno
 import secrets
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
 
-from wetware.errors import BrokenError, ClosedError, RemoteError
+from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError
 from wetware.kept.records import SandboxBusyError, StateLostError
 from wetware.sandbox import installer
 from wetware.sandbox.snapshots.saved import NameInUseError
@@ -77,6 +78,15 @@ def test_errors_and_limits_are_results_and_the_state_stays(sandbox):
             box.run("1", on_stdout=print)
     with pytest.raises(ClosedError):
         box.run("1")
+
+
+def test_source_that_is_not_text_is_refused_and_the_state_stays(sandbox):
+    with sandbox() as box:
+        box.run("x = 1", timeout=300)
+        for source in Path("script.py"), b"x = 2", None:
+            with pytest.raises(LocalError, match=rf"not {type(source).__name__}: .*read_text"):
+                box.run(source)
+        assert box.run("x").value == 1
 
 
 def test_output_arrives_while_the_code_runs_and_a_failing_callback_interrupts_it(sandbox):

@@ -39,6 +39,7 @@ from wetware.sandbox.core.losses import Kept, Loss, Losses, LossKind, Receipt, n
 from wetware.sandbox.replies import result_fields
 from wetware.sandbox.result import ExceptionInfo, Result, replaced
 from wetware.sandbox.run import as_bytes, files_as_bytes
+from wetware.sandbox.source_text import require_text
 from wetware.schema import kept_capnp as wire
 from wetware.schema.sandbox_capnp import Sandbox_StartResults_Promise
 from wetware.spawn.process_info import reason_of
@@ -309,8 +310,7 @@ class KeptSandbox:
         on_output: OnOutput | None,
         **with_env: bytes,
     ) -> tuple[Result, bool]:
-        if not isinstance(source, str):
-            raise LocalError(f"the source must be text, not {type(source).__name__}")
+        require_text(source)
         sink = None if on_output is None else _OutputSink(on_output)
         call = self._client.run(
             source=source.encode(errors="surrogatepass"),

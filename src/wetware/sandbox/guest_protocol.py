@@ -9,6 +9,7 @@ from wetware.sandbox import old_guests
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.replies import Snippet, reported_text, with_length_prefix
 from wetware.sandbox.run import as_bytes, files_as_bytes
+from wetware.sandbox.source_text import require_text
 from wetware.sandbox.uploads import Upload, encode_with_upload
 
 if TYPE_CHECKING:
@@ -39,11 +40,12 @@ async def request_of(
     account: str | None = None,
 ) -> Request:
     """Return the request for a snippet. Converting many files takes the turns of `account`."""
+    require_text(source)
     request: Request = (
         {"source": str(source), **source.fields} if isinstance(source, Snippet) else {"source": source}
     )
     content = as_bytes(stdin)
-    if content or values or files or not isinstance(source, str):
+    if content or values or files:
         request |= {
             "stdin": content,
             "values": dict(values or {}),

@@ -1,4 +1,4 @@
-"""Detects a file name that was passed where Python source is expected."""
+"""Detects a file name or a path that was passed where Python source is expected."""
 
 from __future__ import annotations
 
@@ -9,11 +9,19 @@ from typing import Final
 
 from wetware.errors import LocalError
 
-__all__ = ["mark_as_source", "reject_file_name"]
+__all__ = ["mark_as_source", "reject_file_name", "require_text"]
 
 _PROGRAM_FILE_SUFFIXES: Final = (".py", ".pyz", ".wasm", ".wat")
 _MAX_PATH_LENGTH: Final = 4096
 _PATH_PATTERN: Final = r"[\w.~/\\@+-]+"
+
+
+def require_text(source: object) -> None:
+    """Raise `LocalError` if the source of a session's snippet is not a string."""
+    if not isinstance(source, str):
+        raise LocalError(
+            f"the source must be text, not {type(source).__name__}: to run a file, pass its `read_text()`"
+        )
 
 
 def reject_file_name(source: str, *, accepts_path: bool = True) -> None:
