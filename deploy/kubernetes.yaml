@@ -23,7 +23,7 @@ data:
     [login]
     policy = "allow"
     grant = "all"
-    limits = { memory = "4GiB" }
+    limits = { memory = "4GiB", descriptors = 256 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -91,6 +91,14 @@ def test_operator_sets_a_secret_for_a_token_and_all_processes_log_its_account(
     assert b"change --access-log" in fleet.ww("gateway", "--access-log", tmp_path / "a/b", code=1).stderr
 
 
+def test_sandbox_of_the_embedded_node_gets_the_default_descriptors(fleet):
+    source = "print(len([open(f'/tmp/{number}', 'w') for number in range(200)]))"
+    with gateway_process(fleet.env) as gateway:
+        url = f"{gateway.environment['SANDBOX_FUSION_ENDPOINT']}/run_code"
+        answer = httpx2.post(url, json={"code": source, "language": "python"}, timeout=280, trust_env=False)
+        assert answer.json()["run_result"]["stdout"] == "200\n"
+
+
 def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node(fleet):
     with gateway_process(fleet.env, "--installable", "*", "--public-ports"):
         fleet.ww("template", "set", "stored", "-", stdin=b'accounts = "all"', code=0)

@@ -32,6 +32,7 @@ __all__ = ["Plan", "automatic_process_count"]
 
 _STARTUP_TOKEN: Final = "startup"  # noqa: S105 - its name
 _MAX_TEMPLATE_MEMORY: Final = 4 << 30
+_MAX_TEMPLATE_DESCRIPTORS: Final = 256
 _CPUS_PER_PROCESS: Final = 2
 """About as many as one node keeps busy with short runs (docs/guides/capacity.md)."""
 _MIN_AUTOMATIC_MEMORY_BYTES: Final = 2 << 30
@@ -151,7 +152,9 @@ class Plan:
         # Further nodes have no replica and no vote, so the data directory is the same for any number of them.
         own, vote = (data, None) if number == 1 else (None, False)
         # Only this user can log in, and a token gets only what its templates grant.
-        policy = Policy("allow", Grant(everything=True, limits=AccountLimits(memory=_MAX_TEMPLATE_MEMORY)))
+        # A limit that the policy does not name has its ordinary default as its ceiling.
+        limits = AccountLimits(memory=_MAX_TEMPLATE_MEMORY, descriptors=_MAX_TEMPLATE_DESCRIPTORS)
+        policy = Policy("allow", Grant(everything=True, limits=limits))
         # On one machine, a closed connection reports a death. Fewer heartbeats cost less, and bear a stall.
         timing = Timing(tick=0.5, interval=2, suspect_after=6, dead_after=10) if self.processes > 1 else None
         options = replace(self.node, blobs=self.node.blobs or data / "blobs", max_memory=self.node_memory())
