@@ -86,7 +86,8 @@ class Sandbox(Blocking[AsyncSandbox]):
 
     Args:
         name: Closing saves it under this name, and the same name opens it again, also in another program.
-            Pass its grants again then. `files`, `values`, `packages` and `imports` apply only to a new one.
+            Pass its grants and `step_limits` again then. `files`, `values`, `packages` and `imports` apply
+            only to a new one.
         expires: How long a named sandbox may stay unused before it is deleted; by default forever.
         cluster: Where it runs: True for the cluster that `wetware.connect()` finds, a node's address, or a
             client. By default, in this program.

@@ -54,8 +54,8 @@ class Result:
             has ended before it could reply.
         display: The images, tables and charts that the snippet displayed, as in a notebook. Each maps media
             types ("text/html", "image/png") to content: bytes for images, otherwise text.
-        files: The files that the snippet created or changed, by name; empty if it was stopped. A local
-            `Sandbox` builds this dictionary when you first read it.
+        files: The files that the snippet created or changed, by name; empty if its process was stopped. A
+            local `Sandbox` builds this dictionary when you first read it.
         cpu: The CPU time used, in seconds.
         memory: The memory in bytes, as the node reports it (`ProcessInfo.memory`).
         seconds: The elapsed time from the call to the result.
