@@ -1,65 +1,57 @@
-"""The coordinator: start a worker on every node, and send them the URLs to fetch.
-
-python coordinator.py http://www.site.test/
-"""
+"""The coordinator: start workers on every node, and give them the URLs to fetch."""
 
 import asyncio
-import json
 import sys
-from pathlib import Path
 from urllib.parse import urlsplit
 
-from wetware import Channel, ClusterClient, RemoteProcess, connect
+from worker import Worker
 
-WORKER = Path(__file__).parent / "worker.py"
+from wetware import Actor, BrokenError, connect
+
 MAX_PAGES = 200
+WORKERS_PER_NODE = 4
 
 
-async def crawl(client: ClusterClient, peers: list[str], start: str) -> dict[str, list[str]]:
+async def crawl(workers: list[Actor], start: str) -> dict[str, list[str]]:
     """Crawl up to `MAX_PAGES` pages in the domain of `start`. Return the links of each page."""
-    jobs, results = Channel.make(str, MAX_PAGES), Channel.make(str, MAX_PAGES)
-    pages: dict[str, list[str]] = {}
-    waiting = {start}
-    running: set[RemoteProcess] = set()
-
-    async def watch(worker: RemoteProcess) -> None:
-        """When a worker ends, resend the pending URLs, because it may have taken some of them."""
-        await worker.monitor()
-        running.discard(worker)
-        if waiting and not running:
-            await results.close()  # no worker is left
-        for url in tuple(waiting):
-            await jobs.send(url)
-
-    for peer in peers:
-        node = await client.at(peer)
-        given = {"jobs": jobs.capability, "results": results.capability, "http": node.capability("http")}
-        running.add(await node.spawn(WORKER, capabilities=given))
-    watching = [asyncio.create_task(watch(worker)) for worker in running]
-
     domain = "." + (urlsplit(start).hostname or "").partition(".")[2]
-    await jobs.send(start)
-    while waiting:
-        url, links = json.loads(await results.receive())
-        if url not in waiting:
-            continue  # a duplicate result for a resent URL
-        waiting.remove(url)
-        pages[url] = links
-        for link in links:
-            is_new = link not in pages and link not in waiting and len(pages) + len(waiting) < MAX_PAGES
-            if is_new and (urlsplit(link).hostname or "").endswith(domain):
-                waiting.add(link)
-                await jobs.send(link)
-    await jobs.close()  # this makes the workers exit
-    await asyncio.gather(*watching)
+    pages: dict[str, list[str]] = {start: []}
+    idle: asyncio.Queue[Actor] = asyncio.Queue()
+    for worker in workers:
+        idle.put_nowait(worker)
+
+    async def visit(url: str) -> None:
+        worker = await idle.get()
+        try:
+            pages[url] = await worker.links(url)
+        except BrokenError:  # the worker or its node has died
+            workers.remove(worker)
+            if not workers:
+                raise
+            tasks.create_task(visit(url))
+            return
+        idle.put_nowait(worker)
+        for link in pages[url]:
+            is_wanted = (urlsplit(link).hostname or "").endswith(domain)
+            if is_wanted and link not in pages and len(pages) < MAX_PAGES:
+                pages[link] = []
+                tasks.create_task(visit(link))
+
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(visit(start))
     return pages
 
 
 async def main(start: str) -> None:
     async with connect() as client:
-        peers = [record.peer for record in await client.nodes()]
-        pages = await crawl(client, peers, start)
-    print(f"{len(pages)} pages with {sum(map(len, pages.values()))} links, by {len(peers)} workers")
+        workers = []
+        for record in await client.nodes():
+            node = await client.at(record.peer)
+            for _ in range(WORKERS_PER_NODE):
+                worker = await node.actor(Worker, capabilities={"http": node.capability("http")})
+                workers.append(worker)
+        pages = await crawl(workers, start)
+    print(f"{len(pages)} pages with {sum(map(len, pages.values()))} links; {len(workers)} workers are left")
 
 
 if __name__ == "__main__":

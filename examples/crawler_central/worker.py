@@ -1,18 +1,11 @@
-"""A worker that receives URLs on one channel, fetches them, and sends their links on another."""
+"""A worker that fetches pages, and returns their links."""
 
-import asyncio
 import contextlib
-import json
+import sys
 from html.parser import HTMLParser
+from http.client import HTTPException
 from urllib.parse import urldefrag, urljoin
-
-from wetware.errors import WetwareError
-from wetware.guest import connect
-from wetware.schema.channel_capnp import Chan
-from wetware.schema.http_capnp import Requester
-from wetware.services.channels import Channel
-
-CONCURRENCY = 10
+from urllib.request import urlopen
 
 
 class Links(HTMLParser):
@@ -31,24 +24,15 @@ class Links(HTMLParser):
                 self.found.append(urldefrag(urljoin(self.url, target.strip())).url)
 
 
-async def main() -> None:
-    async with connect() as host:
-        http = host.capability("http", Requester)
-        jobs = Channel(host.capability("jobs", Chan), str)
-        results = Channel(host.capability("results", Chan), str)
-
-        async def work() -> None:
-            async for url in jobs:
-                links: list[str] = []
-                try:
-                    page = (await http.request(request={"url": url, "seconds": 5})).response
-                    if page.status == 200:
-                        links = Links(page.url, bytes(page.body).decode("utf-8", "replace")).found
-                except WetwareError as error:
-                    print(f"{url}: {error}")
-                await results.send(json.dumps([url, links]))
-
-        await asyncio.gather(*(work() for _ in range(CONCURRENCY)))
+class Worker:
+    def links(self, url: str) -> list[str]:
+        try:
+            with urlopen(url, timeout=5) as page:
+                return Links(page.url, page.read(1_000_000).decode("utf-8", "replace")).found
+        except (OSError, ValueError, HTTPException) as error:
+            print(f"{url}: {error}")
+            return []
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    print(len(Worker().links(sys.argv[1])), "links")
