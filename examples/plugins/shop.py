@@ -3,20 +3,16 @@
     python examples/plugins/shop.py examples/plugins/greeter              # on this machine alone
 
     ww start --detach --serve '127.0.0.1:*'                               # on each machine of a cluster
-    python examples/plugins/shop.py examples/plugins/greeter --cluster    # on any node with capacity
+    python examples/plugins/shop.py examples/plugins/greeter --cluster    # on a node of that cluster
 
-A plug-in can read its customer's orders, and send at most five e-mails. It keeps its address if its node
-dies.
+A plug-in can read its customer's orders, and send at most five e-mails.
 """
 
 import argparse
 import asyncio
 import contextlib
-import sys
-from collections.abc import AsyncIterator
 
 import wetware
-from wetware.pool.pool import Pool
 
 ORDERS = {"ada": [{"item": "tea", "count": 2}, {"item": "milk", "count": 1}], "bob": []}
 
@@ -34,14 +30,23 @@ class Shop:
         print(f"to {self.customer}: {text}", flush=True)
 
 
-@contextlib.asynccontextmanager
-async def pool(*, cluster: bool) -> AsyncIterator[Pool]:
-    if cluster:
-        async with wetware.connect() as client:
-            yield client.pool()
-    else:
-        async with wetware.Node() as node:
-            yield node.pool()
+async def serve_here(plugin: str, shop: object) -> None:
+    async with wetware.Node() as node:
+        process = await node.spawn(plugin, serve="127.0.0.1:0", capabilities={"shop": shop})
+        assert process.site is not None
+        print(f"the plug-in is at {process.site.address}", flush=True)
+        print(await process.monitor())
+
+
+async def serve_in_cluster(plugin: str, shop: object) -> None:
+    async with wetware.connect() as client:
+        node = await client.reached()
+        process = await node.spawn(
+            plugin, serve="127.0.0.1:0", capabilities={"shop": shop}, stdout="inherit", stderr="inherit"
+        )
+        assert process.site is not None
+        print(f"the plug-in is at {await process.site.address()} on {node.name}", flush=True)
+        print(await process.monitor())
 
 
 async def main() -> None:
@@ -51,12 +56,8 @@ async def main() -> None:
     parser.add_argument("--cluster", action="store_true")
     options = parser.parse_args()
     shop = wetware.exported(Shop(options.customer), max_calls={"email": 5})
-    async with (
-        pool(cluster=options.cluster) as nodes,
-        await nodes.serve(options.plugin, capabilities={"shop": shop}, on_output=sys.stdout.write) as site,
-    ):
-        print(f"{options.customer}'s plug-in is at {site.address}", flush=True)
-        await asyncio.Event().wait()
+    serve = serve_in_cluster if options.cluster else serve_here
+    await serve(options.plugin, shop)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The pool examples on one node: a pipeline, and a shop with a plug-in."""
+"""Two examples on one node: a pipeline, and a shop with a plug-in."""
 
 import asyncio
 import re
