@@ -119,7 +119,8 @@ class Sandbox(Blocking[AsyncSandbox]):
         usage: Accumulates the resources that it uses.
         isolation: "process" for a confined operating-system process, or "shared" for the node's own. "auto"
             is "process" if the system supports that. `HostSpec` has further modes.
-        isolation_label: Only sandboxes with the same label can follow each other in one process.
+        isolation_label: Only sandboxes with the same label can follow each other in one process. Without
+            `isolation`, a label selects the mode "account", which reuses processes.
         **options: Any other argument raises an error that names the right one.
 
     Attributes:

@@ -68,7 +68,8 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
 
     Each node ends its processes, notifies clients that are waiting for them, and leaves the cluster. Running
     jobs first get the grace period of `ww start --grace`. A second `ww stop` during that time stops the node
-    immediately. If a node could not save a kept sandbox or named session, the command names it and fails.
+    immediately. A node also saves its kept sandboxes and named sessions; if it could not save one, the
+    command names it and fails.
     """
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 

@@ -171,7 +171,8 @@ class Plan:
                     if (grant := member.policy.grant_of(account)) and grant.limits.memory is None:
                         note(
                             f"the policy sets no memory limit, so a sandbox gets at most "
-                            f'{format_size(Limits().memory)}: for more, add `limits = {{ memory = "4GiB" }}`'
+                            f"{format_size(Limits().memory)}: for more, add "
+                            '`limits = { memory = "4GiB", descriptors = 256 }`'
                         )
                     watch = setup.policy_file.watch(member.use_policy, lambda _, words, **_facts: note(words))
                     tasks.callback(asyncio.create_task(watch, name="policy file").cancel)
