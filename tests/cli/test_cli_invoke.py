@@ -29,6 +29,16 @@ def test_invoke_calls_one_function(ww, tmp_path, options, arguments, code, print
     assert problem in done.stderr if problem else not done.stderr
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("imports", ["", '(import "env" "log" (func))'])
+def test_invoke_of_a_core_module_says_that_it_needs_a_component(ww, tmp_path, imports):
+    (tmp_path / "add.wat").write_text(f'(module {imports} (func (export "add")))')
+    done = ww("run", "--invoke", "add", tmp_path / "add.wat")
+    assert done.returncode == 126
+    assert done.stderr.startswith(b"ww: error: --invoke needs a component, but add.wat is a core module")
+    assert b"plugins.md#wrap-a-core-module" in done.stderr
+
+
 def test_inspect_lists_the_signatures():
     exports = dict(inspect_bytes("plugin", CALCULATOR).exports)
     assert exports["half"] == "func(n: u32) -> result<u32, string>"

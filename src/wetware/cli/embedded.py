@@ -24,7 +24,7 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.loading import INSPECT_HINT, translate_load_errors
 from wetware.cli.results import Block, Text
-from wetware.errors import LimitError
+from wetware.errors import LimitError, NotRunnableError
 from wetware.process.reasons import Exited, Trapped, with_backtrace
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
@@ -211,7 +211,14 @@ async def _load_and_run(
         with translate_load_errors(request.name, lambda: unrunnable_program_hint(request)):
             loading = node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
             isolated = request.isolation.get("isolation", "shared") != "shared"
-            program = await (load_for_isolation(loading) if isolated else loading)
+            try:
+                program = await (load_for_isolation(loading) if isolated else loading)
+            except NotRunnableError as error:
+                if request.invoke is not None:
+                    from wetware.cli.invocation import refuse_core_module
+
+                    refuse_core_module(request.name, error)
+                raise
         loaded = time.perf_counter()
         on_loaded()
         call = None

@@ -10,8 +10,9 @@ from wetware.base import plain_data
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.vat import local
 from wetware.cli.exit_codes import ExitCode
-from wetware.errors import RemoteError
+from wetware.errors import NotRunnableError, RemoteError
 from wetware.host.exports import ExportServer
+from wetware.wasm.loading.runnable import MissingStartError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -19,7 +20,17 @@ if TYPE_CHECKING:
     from wetware import Process, Program
     from wetware.wasm.value_types import ValueType
 
-__all__ = ["invoke", "parse_invocation", "print_result"]
+__all__ = ["invoke", "parse_invocation", "print_result", "refuse_core_module"]
+
+
+def refuse_core_module(name: str, error: NotRunnableError) -> None:
+    """Raise `CommandError` if `error` is about a core module's `_start`, which `--invoke` would not call."""
+    if any(isinstance(problem, MissingStartError) for problem in error.problems):
+        raise CommandError(
+            f"--invoke needs a component, but {name} is a core module",
+            exit_code=ExitCode.NOT_RUNNABLE,
+            hint="wrap it with `jco embed` and `jco new`: docs/guides/plugins.md#wrap-a-core-module",
+        ) from None
 
 
 def parse_invocation(program: Program, method: str | None, words: Sequence[str]) -> tuple[str, list[object]]:
