@@ -72,6 +72,7 @@ def write(tmp_path):
     ("text", "problem"),
     [
         ("", "line 1: name: start the file"),
+        ("spin_manifest_version = 2", "is a Spin manifest, .*#bring-a-spin-application$"),
         (EMPTY + "[services.web]", "line 2: services: .* did you mean 'service'"),
         (EMPTY + "[[queue]]", r"line 2: .*\[queue.NAME\]"),
         (EMPTY + "[queue.a]", "line 2: queue.a: the program is missing"),

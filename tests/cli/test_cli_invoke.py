@@ -48,6 +48,12 @@ def test_inspect_lists_the_signatures():
     assert ("test:plugin/peer@1.0.0", "echo", signature) in inspect_bytes("plugin", mirror("u8")).imports
 
 
+def test_inspect_names_the_capabilities_without_which_a_component_does_not_start():
+    inspection = inspect_bytes("plugin", mirror("u8"))
+    assert inspection.exit_code == 0
+    assert ("would run", "only if you grant these capabilities: peer") in inspection.output_blocks()[0].rows
+
+
 @pytest.mark.slow
 def test_cluster_run_refuses_a_component_without_a_main_function(fleet, tmp_path):
     (plugin := tmp_path / "plugin.wat").write_bytes(CALCULATOR)

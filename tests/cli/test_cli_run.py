@@ -169,6 +169,11 @@ def test_only_abnormal_exits_are_reported(requests, capsys):
     assert capsys.readouterr() == ("", "ww: prog.wasm: trapped: unreachable\n")
 
 
+def test_hint_for_a_spin_manifest_points_to_the_guide():
+    hint = embedded.unrunnable_program_hint(RunRequest(program=Path("app/spin.toml"), name="spin.toml"))
+    assert hint.endswith("web-components.md#bring-a-spin-application")
+
+
 def test_json_summary_is_the_last_line_of_stderr(requests, capsys):
     requests.slow = True
     run_command_line(["run", "--json", "prog.wasm"])

@@ -307,6 +307,14 @@ async def test_missing_or_ambiguous_capability_fails_the_spawn(start):
     assert start.node.ps() == []
 
 
+@IN_THE_NODE
+@pytest.mark.parametrize("name", ["fermyon:spin/variables@2.0.0", "spin:postgres/postgres@3.0.0"])
+@pytest.mark.parametrize("function", ["(func)", '(func (param "n" (option (option u8))))'])
+async def test_missing_or_unsupported_import_of_spin_points_to_the_guide(start, name, function):
+    with pytest.raises(LocalError, match=f"imports Spin's {name}, .*#bring-a-spin-application"):
+        await start(importing(name, function=function))
+
+
 @pytest.mark.slow
 @IN_THE_NODE
 async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypatch):

@@ -313,6 +313,10 @@ def unrunnable_program_hint(request: RunRequest) -> str:
     """Return a hint on how to fix a program that cannot run, or "" if the error message already has one."""
     program = request.program
     if not isinstance(program, bytes):
+        if program.name == "spin.toml":
+            from wetware.wasm.loading.runnable import SPIN_ADVICE
+
+            return f"wetware does not read Spin's manifests; {SPIN_ADVICE}"
         if program.suffix in _SOURCE_SUFFIXES or any((program / file).is_file() for file in _PROJECT_FILES):
             return f"build it first: ww build {shlex.quote(str(program))}"
         if program.is_dir() and not (program / "__main__.py").exists():

@@ -66,6 +66,7 @@ class Inspection:
         exports: the exports, as (name, kind and type).
         files: the files of a Python program.
         packages: the name and version of each package in a Python program.
+        capabilities: the capabilities that a component's imports call; it starts only if they are granted.
     """
 
     name: str
@@ -79,6 +80,7 @@ class Inspection:
     exports: Sequence[tuple[str, str]] = ()
     files: Sequence[str] = ()
     packages: Sequence[str] = ()
+    capabilities: Sequence[str] = ()
     output_stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -95,7 +97,9 @@ class Inspection:
             rows.append(("files", str(len(self.files))))
         if self.packages:
             rows.append(("packages", "\n".join(self.packages)))
-        rows.append(("would run", "no: " + "\n".join(self.problems) if self.problems else "yes"))
+        needed = ", ".join(self.capabilities)
+        verdict = f"only if you grant these capabilities: {needed}" if needed else "yes"
+        rows.append(("would run", "no: " + "\n".join(self.problems) if self.problems else verdict))
         blocks: list[Block] = [Fields(rows)]
         if self.requests:
             groups = [(group, " ".join(names)) for group, names in self.requests.items()]
@@ -107,7 +111,7 @@ class Inspection:
         return blocks
 
     def to_json(self) -> dict[str, object]:
-        """Return all attributes."""
+        """Return the attributes, except `capabilities`, which follow from the imports."""
         return {
             "name": self.name,
             "cid": self.cid,
@@ -211,7 +215,7 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
 
 
 def _inspect_component(name: str, content: bytes, binary: bytes, kind: str) -> Inspection:
-    from wetware.wasm.component.linkage import check_component
+    from wetware.wasm.component.linkage import capability_name, check_component
     from wetware.wasm.component.reader import read_component
     from wetware.wasm.loading.cid import Cid
 
@@ -242,6 +246,7 @@ def _inspect_component(name: str, content: bytes, binary: bytes, kind: str) -> I
             ),
             *(each for each in info.exports.items() if each[1] != "function" or not exports),
         ],
+        capabilities=sorted({capability_name(each.path[0]) for each in imports}),
     )
 
 

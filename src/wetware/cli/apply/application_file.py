@@ -21,6 +21,7 @@ from wetware.cli.work import function, job, service
 from wetware.cli.work.options import read_input
 from wetware.errors import LocalError
 from wetware.spawn.arguments import OPTIONS, check_values
+from wetware.wasm.loading.runnable import SPIN_ADVICE
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.function_definitions import FunctionSpec
 from wetware.work.job_types import JobSpec
@@ -113,6 +114,11 @@ class ApplicationFile:
             document = parse_toml(text)
         except NotTextError as error:
             raise CommandError(f"{self._file}: {error}", exit_code=ExitCode.USAGE) from None
+        if "spin_manifest_version" in document:
+            raise CommandError(
+                f"{self._file} is a Spin manifest, which wetware does not read; {SPIN_ADVICE}",
+                exit_code=ExitCode.USAGE,
+            )
         self._lines = key_lines(text)
         self.name: str = document.get("name", "")
         if not isinstance(self.name, str) or not _NAME_PATTERN.fullmatch(self.name):

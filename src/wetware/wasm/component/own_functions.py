@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import LocalError, NotRunnableError
 from wetware.wasm.component.linkage import WrongWorldError, capability_name
 from wetware.wasm.component.plain_values import python_name
-from wetware.wasm.loading.runnable import ImportTypeError
+from wetware.wasm.loading.runnable import SPIN_ADVICE, ImportTypeError
 from wetware.wasm.unsafe.reflection import MAX_TYPE_NODES, read_function_types
 
 if TYPE_CHECKING:
@@ -57,7 +57,8 @@ class OwnFunctions(NamedTuple):
                 )
         if missing := [name for name in users if name not in granted]:
             raise LocalError(
-                f"the component imports {users[missing[0]]}, but was not granted the capability "
+                _spin_import_message(users[missing[0]])
+                or f"the component imports {users[missing[0]]}, but was not granted the capability "
                 f"{missing[0]!r}; pass it in `capabilities`, or name it in the file of `ww run --leash`"
             )
         return users.keys()
@@ -72,8 +73,9 @@ def read_own_functions(engine: Engine, component: Component, *, is_callable: boo
         raise NotRunnableError([LocalError(f"{problem}; give it a smaller interface")]) from None
     problems: list[LocalError] = [
         ImportTypeError(
-            f"the import {each} cannot call a capability, because {each.problem}; change its type, "
-            "or do without it if it belongs to another host, such as Spin"
+            _spin_import_message(each.path[0])
+            or f"the import {each} cannot call a capability, because {each.problem}; change its type, "
+            "or do without it if it belongs to another host"
         )
         for each in imports
         if each.problem
@@ -92,6 +94,13 @@ def read_own_functions(engine: Engine, component: Component, *, is_callable: boo
     names = sum(len(name) for each in (*imports, *exports) for name in each.path)
     size = nodes * _BYTES_PER_TYPE_NODE + (len(imports) + len(exports)) * _BYTES_PER_FUNCTION + names
     return OwnFunctions(imports, methods, size)
+
+
+def _spin_import_message(name: str) -> str:
+    """Return the message for an unusable import if it is an interface of Spin, else ""."""
+    if not name.startswith(("fermyon:spin/", "spin:")):
+        return ""
+    return f"the component imports Spin's {name}, which this host does not provide; {SPIN_ADVICE}"
 
 
 def _by_method_name(exports: list[FunctionType]) -> dict[str, FunctionType]:

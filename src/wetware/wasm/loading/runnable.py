@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "PROVIDED_IMPORTS",
+    "SPIN_ADVICE",
     "ImportTypeError",
     "MissingMemoryError",
     "MissingStartError",
@@ -183,6 +184,7 @@ def _missing_import_advice(wanted: Import) -> str:
             return "build it without this import, or as a component to call the host (docs/guides/plugins.md)"
 
 
+SPIN_ADVICE = "see docs/guides/web-components.md#bring-a-spin-application"
 _EXPORTS_ADVICE = "; to call its exports instead, build a component (docs/guides/plugins.md)"
 _THREADS_ADVICE = "it was built with threads, but a guest has only one: build it without -pthread"
 _WASM_BINDGEN_ADVICE = "it was built for a browser: build it for wasm32-wasip1 without wasm-bindgen"
