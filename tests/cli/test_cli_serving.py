@@ -10,8 +10,10 @@ import urllib.request
 import click
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from http_components import Code
 from ww_process import START, environment
 
+from wetware.cli.app import run_command_line
 from wetware.cli.serving import pop_serving_options
 
 NOTHING = {
@@ -31,6 +33,23 @@ def given(**options):
     found = pop_serving_options(options)
     assert options == {"memory": 1}
     return found
+
+
+def test_serve_as_a_command_suggests_the_option_with_an_address(capsys):
+    assert run_command_line(["serve", "web.wasm"]) == 2
+    assert "`ww run --serve 127.0.0.1:8080 FILE`" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("has_handler", "traps"), [(True, True), (True, False), (False, True)])
+def test_only_a_command_that_traps_and_has_a_handler_gets_the_hint_to_serve(ww, tmp_path, has_handler, traps):
+    code = Code()
+    code.lines.append("unreachable" * traps)
+    handler = b'(export "wasi:http/incoming-handler@0.2.0" (instance $exported))' * has_handler
+    (tmp_path / "web.wat").write_bytes(code.command().removesuffix(b")") + handler + b")")
+    done = ww("run", tmp_path / "web.wat")
+    assert done.returncode == (134 if traps else 0)
+    assert (b"ww run --serve 127.0.0.1:8080 FILE" in done.stderr) == (has_handler and traps)
 
 
 def test_serving_is_off_by_default():

@@ -22,7 +22,7 @@ from wetware.admin.command_error import CommandError
 from wetware.base.records import field, record
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
-from wetware.cli.loading import INSPECT_HINT, translate_load_errors
+from wetware.cli.loading import INSPECT_HINT, SERVE_EXAMPLE, translate_load_errors
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError, NotRunnableError
 from wetware.process.reasons import Exited, Trapped, with_backtrace
@@ -264,7 +264,9 @@ async def _load_and_run(
         # a reader that closes the pipe, as `head` does, needs no message about it
         quiet=interrupts.received is not None
         or (usual and (not lost or isinstance(failure, BrokenPipeError))),
-        hint=_missing_grant_hint(request, process, program, reason) or _missing_input_hint(request),
+        hint=_missing_grant_hint(request, process, program, reason)
+        or _missing_address_hint(request, program, reason)
+        or _missing_input_hint(request),
     )
 
 
@@ -297,6 +299,13 @@ def _missing_grant_hint(request: RunRequest, process: Process, program: Program,
     if not (failed and asked) or request.executor or program.explains:
         return ""
     return "the program requested its session, which has no executor: add --grant executor"
+
+
+def _missing_address_hint(request: RunRequest, program: Program, reason: ExitReason) -> str:
+    """Return a hint to use `--serve` if a wasi:http component has trapped as a command, as wstd's do."""
+    if request.serve is not None or not program.serves_once or not isinstance(reason, Trapped):
+        return ""
+    return f"this component handles HTTP requests; to serve it, use ww run {SERVE_EXAMPLE}"
 
 
 def _missing_input_hint(request: RunRequest) -> str:

@@ -12,9 +12,10 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["INSPECT_HINT", "translate_load_errors"]
+__all__ = ["INSPECT_HINT", "SERVE_EXAMPLE", "translate_load_errors"]
 
 INSPECT_HINT: Final = "`ww inspect` shows what the file is"
+SERVE_EXAMPLE: Final = "--serve 127.0.0.1:8080 FILE"
 
 
 @contextlib.contextmanager

@@ -10,6 +10,7 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
+from wetware.cli.loading import SERVE_EXAMPLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -21,8 +22,8 @@ _MIN_SIMILARITY: Final = 0.65
 """The minimum similarity, from 0 to 1, for a word to be suggested."""
 _SYNONYMS: Final = {
     "exec": "run",
-    "serve": "run --serve",
-    "up": "run --serve",
+    "serve": f"run {SERVE_EXAMPLE}",
+    "up": f"run {SERVE_EXAMPLE}",
     "init": "new",
     "compile": "build",
     "list": "ls",
@@ -60,6 +61,11 @@ def usage_error(problem: click.UsageError) -> CommandError:
     message, meant = problem.format_message(), list[str]()
     if isinstance(problem, click.MissingParameter):
         message = " ".join(message.split())  # click lists the choices one per line
+        address = problem.ctx.params.get("serve") if problem.ctx else None
+        if isinstance(address, str) and ":" not in address:
+            message = (
+                f"{message.removesuffix('.')}: --serve took {address!r} as its address; write {SERVE_EXAMPLE}"
+            )
     if isinstance(problem, click.NoSuchOption):
         message, meant = f"no such option {problem.option_name!r}", list(problem.possibilities or ())
     return _error(message, meant, f"{path} --help shows its usage")
