@@ -17,6 +17,7 @@ from web_server import WebServer
 from wetware import Dir, Limits, Serve
 from wetware.errors import LocalError
 from wetware.serving.core.scaling import MAX_STARTING, Scaling
+from wetware.wasm.wasi2.http.signatures import ERROR_CODE
 
 LOCAL = "127.0.0.1:0"
 
@@ -223,6 +224,7 @@ def test_scaling_follows_the_waiting_requests():
         ("trap", 502, "unreachable"),
         ("return", 500, "returned without finishing a response"),
         ("error", 500, "returned the error destination-not-found"),
+        ("denied", 500, "http-request-denied; grant the host of its outgoing request with --http"),
         ("spin", 502, "cpu"),
         ("request stream", 502, "was not started as a web application"),
     ],
@@ -232,6 +234,8 @@ async def test_failing_handler_fails_only_its_request(node, caplog, failure, sta
     with code.when(code("incoming-request.method", code.REQUEST).byte()):  # not GET
         if failure == "error":
             code("response-outparam.set", code.OUTPARAM, 1, 2)
+        elif failure == "denied":
+            code("response-outparam.set", code.OUTPARAM, 1, ERROR_CODE.names.index("HTTP-request-denied"))
         elif failure == "request stream":  # skipping bytes would let a body pass for a record
             code("serve", b"", 32, 0)
         code.lines.append({"trap": "unreachable", "spin": "(loop $spin (br $spin))"}.get(failure, "return"))

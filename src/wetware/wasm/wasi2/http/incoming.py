@@ -91,6 +91,8 @@ class ServedRequest:
         response = outcome[1]
         if not isinstance(response, OutgoingMessage):
             detail = "" if response[1] is None else f": {response[1]!a:.300}"
+            if response[0] == "HTTP-request-denied":
+                detail = "; grant the host of its outgoing request with --http HOST or http="
             self._problem = f"returned the error {response[0]}{detail}"
             self.abort()
             return None
