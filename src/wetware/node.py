@@ -311,7 +311,7 @@ class Node(WorkMethods):
 
         Args:
             source: a path, or the bytes of a module in binary or text format.
-            on_slow: called once if compiling takes longer than half a second.
+            on_slow: called once if loading takes longer than half a second.
 
         Raises:
             NotFoundError: the file does not exist.

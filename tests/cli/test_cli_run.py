@@ -180,7 +180,7 @@ def test_json_summary_is_the_last_line_of_stderr(requests, capsys):
     captured = capsys.readouterr()
     assert captured.out == ""
     first, last = captured.err.splitlines()
-    assert first.startswith("ww: compiling prog.wasm")
+    assert first == "ww: loading prog.wasm; it is compiled unless it is already cached"
     assert json.loads(last) == {"pid": 2}
 
 

@@ -321,7 +321,7 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
         stderr=subprocess.PIPE,
     )
     with process:
-        assert process.stderr.readline().startswith(b"ww: compiling bomb.wasm")
+        assert process.stderr.readline().startswith(b"ww: loading bomb.wasm")
         compiler = block_until(lambda: children(process.pid))  # the note is printed by a timer
         assert len(compiler) == 1
         process.send_signal(signal.SIGINT)

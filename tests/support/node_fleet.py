@@ -29,7 +29,8 @@ SLEEP = Path(__file__).parents[1] / "guests" / "wat" / "sleep_forever.wat"
 WAIT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
 NOTE = re.compile(
-    rb"(?m)^ww: (compiling .*; the result is cached|done in \d+ s"
+    rb"(?m)^ww: (loading .*; it is compiled unless it is already cached|done in \d+ s"
+    rb"|compiling .*; the result is cached"  # from earlier releases
     rb"|building the interpreter for Python programs.*"
     rb"|waiting for .* to be sent and compiled; each node caches the result)\r?\n"
 )

@@ -168,7 +168,7 @@ async def run_embedded(
 
     Args:
         request: the program, with its arguments, grants and limits.
-        on_slow: called if compiling takes longer than half a second. It receives a function that returns the
+        on_slow: called if loading takes longer than half a second. It receives a function that returns the
             estimated progress from 0 to 1, or None if that is unknown.
         on_loaded: called just before the program starts.
 

@@ -55,4 +55,4 @@ def _slow_load_reason(program: Path | bytes, name: str) -> str:
             "building the interpreter for Python programs; this takes about a minute, and the result is "
             "cached"
         )
-    return f"compiling {name}; the result is cached"
+    return f"loading {name}; it is compiled unless it is already cached"  # a cached one can be slow too
