@@ -17,6 +17,7 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]
 from wetware.base.metrics import Histogram
 from wetware.errors import WetwareError
 from wetware.process.reasons import Killed
+from wetware.work.core.failure_cause import failure_cause
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     FUNCTION_PREFIX,
@@ -62,7 +63,7 @@ if TYPE_CHECKING:
     from wetware.work.core.functions import AwaitedAnswer
 
 __all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Table", "WorkGroup", "WorkIndex"]
-__all__ += ["last_line", "schedule_of"]
+__all__ += ["MAX_DETAIL_LENGTH", "schedule_of"]
 
 OUTCOMES: Final = ("done", "failed", "cancelled")
 JOB_STATES: Final = ("waiting", "running", *OUTCOMES)
@@ -74,11 +75,6 @@ MAX_COUNTED_MISSED_RUNS: Final = 100
 _SCHEDULED_JOB_KEY_PATTERN: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
 _READ_ERRORS: Final = (WetwareError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 """Accounts can write anything into their records, and no record may stop the index."""
-
-
-def last_line(text: str) -> str:
-    """Return the last non-empty line, which in a traceback is the exception."""
-    return text.strip().rpartition("\n")[2].strip()[:MAX_DETAIL_LENGTH]
 
 
 def schedule_of(key: str) -> str:
@@ -334,7 +330,8 @@ class WorkIndex:
         detail = ""
         if state == "failed":
             # After a limit or a trap, the last output is not the cause.
-            detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
+            cause = failure_cause(result.stderr, max_length=MAX_DETAIL_LENGTH) if result.exit_code else ""
+            detail = cause or str(result.reason)[:MAX_DETAIL_LENGTH]
         return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
 
     def _apply_non_task_record(

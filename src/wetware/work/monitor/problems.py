@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.work.core.failure_cause import failure_cause
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON
 from wetware.work.core.replicas import REPLICA_PREFIX, replica_of
 from wetware.work.core.stalls import DEADLOCKS
 from wetware.work.core.timetable import SCHEDULE_PREFIX
-from wetware.work.monitor.index import last_line
+from wetware.work.monitor.index import MAX_DETAIL_LENGTH
 from wetware.work.placement import describe_needed_node
 
 if TYPE_CHECKING:
@@ -104,7 +105,7 @@ def service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator
     ]
     if crashing:
         worst = max(crashing, key=lambda replica: replica.ends)
-        cause = ": ".join(filter(None, [worst.why, last_line(worst.said)]))
+        cause = ": ".join(filter(None, [worst.why, failure_cause(worst.said, max_length=MAX_DETAIL_LENGTH)]))
         title = f"Service {group.name} is in a crash loop"
         yield Problem("crash_loop", title, f"{worst.ends} exits in a row; last: {cause}", target)
     elif ready < service.copies:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import NodeLost
+from wetware.work.core.failure_cause import failure_cause
 from wetware.work.core.records import AttemptHistory, ignoring_damage
 
 if TYPE_CHECKING:
@@ -25,6 +26,8 @@ __all__ = [
 
 MAX_STORED_ATTEMPTS: Final = 20
 MAX_ERROR_LENGTH: Final = 500
+MAX_CAUSE_LENGTH: Final = 400
+"""Leaves room for the exit reason."""
 MAX_AGE_SECONDS: Final = 10 * 365 * 86400.0
 
 
@@ -73,5 +76,5 @@ def seconds_since_last_success(runs: AttemptHistory, now: float) -> float:
 
 
 def describe_run_failure(reason: ExitReason, stderr: str) -> str:
-    """Return why a run failed, with the last line of its traceback."""
-    return ": ".join([str(reason), *stderr[-MAX_ERROR_LENGTH:].strip().splitlines()[-1:]])
+    """Return why a run failed, with its exception."""
+    return ": ".join(filter(None, [str(reason), failure_cause(stderr, max_length=MAX_CAUSE_LENGTH)]))
