@@ -139,7 +139,16 @@ def test_channel_is_shared_redelivers_after_a_failure_and_is_selected(reader, bl
     assert output.splitlines() == ["shared", "failed: first", "first", "second", "a job: selected"]
 
 
-@pytest.mark.recipe("guides/supervision.md")
+@pytest.mark.recipe("guides/supervision.md#children-that-need-packages")
+def test_child_of_a_service_uses_its_packages(reader, blocks):
+    reader.allow_index()
+    reader.write("sizes.py", blocks[0].code)
+    reader.sh("ww start --detach --data anna")
+    reader.sh(commands_at("guides/supervision.md#children-that-need-packages"))
+    reader.start("ww service logs --follow sizes").wait_for("3.0 MB")
+
+
+@pytest.mark.recipe("guides/supervision.md#run-the-tree-in-the-cluster")
 def test_supervisor_in_a_service_restarts_a_killed_actor(reader, blocks):
     def wait_for_starts(count):
         starts = "$(ww service logs tree | grep -c 'a worker has started')"

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import dataclasses
 import gc
+import logging
 import sys
 import threading
 import weakref
@@ -133,6 +134,25 @@ class Tiny:
         return tiny.N
 
 
+class Looper:
+    def __init__(self):
+        self._tasks = [asyncio.create_task(self._look_up(key)) for key in ("awaited", "forgotten")]
+        self._tasks.append(asyncio.create_task(self._ignore(self._tasks[0])))
+
+    async def _look_up(self, key):
+        return self.price(key)
+
+    async def _ignore(self, task):
+        with contextlib.suppress(KeyError):
+            await task
+
+    def price(self, key):
+        return {}[key]
+
+    def log_more(self):
+        logging.basicConfig(level="INFO", force=True)
+
+
 def shouted(count):
     return "".join(f"{number} {'x' * 100}\n" for number in range(count)) + "last"
 
@@ -250,6 +270,59 @@ async def test_packages_are_importable(node, tmp_path):
     make_wheel(tmp_path, "tiny", files={"tiny.py": "N = 7"})
     async with await node.actor(Tiny, packages=["tiny", tmp_path]) as actor:
         assert await actor.get() == 7
+
+
+async def test_failure_of_a_kept_task_is_printed_unless_it_was_awaited(node):
+    async with await node.actor(Looper, stderr="pipe") as actor:
+        printed = await read_until(process_of(actor).stderr, "KeyError: 'forgotten'")
+    assert printed.startswith("a task of this actor has failed")
+    assert "in _look_up" in printed
+    assert "'awaited'" not in printed
+
+
+async def test_traceback_of_a_reported_error_is_logged_at_the_level_info(node):
+    async with await node.actor(Looper, stderr="pipe") as actor:
+        with pytest.raises(KeyError):
+            await actor.price("quiet")
+        await actor.log_more()
+        with pytest.raises(KeyError):
+            await actor.price("logged")
+        printed = await read_until(process_of(actor).stderr, "KeyError: 'logged'")
+    assert "in price" in printed.partition("INFO")[2]
+    assert "'quiet'" not in printed
+
+
+async def read_until(stream, text):
+    printed = ""
+    while text not in printed:
+        chunk = await stream.read(4096)
+        assert chunk, printed
+        printed += chunk.decode()
+    return printed
+
+
+NEEDING_A_PACKAGE = """
+import tiny
+from wetware import LocalError
+from wetware.guest import connect
+class Reader:
+    def get(self):
+        return tiny.N
+async with connect() as host:
+    for options in {}, {"packages": ["tiny"]}:
+        try:
+            await host.actor(Reader, **options)
+        except (TypeError, LocalError) as error:
+            print(error)
+"""
+
+
+async def test_sandboxed_program_is_told_that_its_actors_get_no_packages(node, tmp_path):
+    make_wheel(tmp_path, "tiny", files={"tiny.py": "N = 7"})
+    result = await node.run(NEEDING_A_PACKAGE, packages=["tiny", tmp_path], executor=True)
+    imported, passed = result.stdout.splitlines()
+    assert "it needs the package 'tiny': a sandboxed program cannot give an actor packages" in imported
+    assert "no option 'packages': a sandboxed program cannot give an actor packages" in passed
 
 
 CLASSES = """

@@ -12,8 +12,9 @@ import inspect
 import os
 import sys
 import traceback
+import weakref
 from types import MethodType
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
@@ -23,14 +24,20 @@ from wetware.spawn.host_objects import EXIT_HANDLERS, exported
 from wetware.spawn.typed import bind
 
 if TYPE_CHECKING:
+    from collections.abc import Coroutine, Generator
+
     from wetware.guest.session import Host
 
 __all__ = ["main"]
 
 LOAD_TIMEOUT_SECONDS: Final = 300.0
 """How long a process waits for its creator's first call. A detached one could otherwise wait forever."""
+UNAWAITED_FAILURE_SECONDS: Final = 1.0
+"""How long the exception of a task may wait for an `await`, before it is printed."""
 _MAX_TRACEBACK_LENGTH: Final = 8000
 _MAX_SUMMARY_LENGTH: Final = 1000
+
+_T = TypeVar("_T")
 
 
 class _Starter:
@@ -86,7 +93,38 @@ def _exit(end: SystemExit) -> None:
     os._exit(code)
 
 
+def _watched_task(
+    loop: asyncio.AbstractEventLoop,
+    work: Coroutine[object, object, _T] | Generator[object, None, _T],
+    **options: object,
+) -> asyncio.Task[_T]:
+    """Create a task whose failure is reported even if the actor keeps it, as in `self.task = ...`.
+
+    asyncio reports a failure only when the task is collected, which for such a task is never.
+    """
+    task: asyncio.Task[_T] = asyncio.Task(work, loop=loop, **options)  # type: ignore[arg-type]  # asyncio's own options
+    task.add_done_callback(_expect_await)
+    return task
+
+
+def _has_unread_exception(task: asyncio.Future[_T]) -> bool:
+    return task._log_traceback  # noqa: SLF001 - `exception()` would mark it as read
+
+
+def _expect_await(task: asyncio.Future[_T]) -> None:
+    if _has_unread_exception(task):
+        # A strong reference would delay asyncio's own report of a task that nothing keeps.
+        task.get_loop().call_later(UNAWAITED_FAILURE_SECONDS, _report_unless_awaited, weakref.ref(task))
+
+
+def _report_unless_awaited(reference: weakref.ref[asyncio.Future[_T]]) -> None:
+    if (task := reference()) is not None and _has_unread_exception(task):
+        message = "a task of this actor has failed, and nothing has awaited it so far"
+        task.get_loop().call_exception_handler({"message": message, "exception": task.exception()})
+
+
 async def _serve() -> None:
+    asyncio.get_running_loop().set_task_factory(_watched_task)
     async with connect() as host:
         starter = _Starter(host)
         await host.provide(starter.load)

@@ -23,7 +23,7 @@ from wetware.base.zip_archive import zip_archive
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.spawn.call_errors import builtin_error, checked_errors
-from wetware.spawn.class_source import files_for_classes
+from wetware.spawn.class_source import NO_PACKAGES_IN_GUESTS, files_for_classes
 from wetware.spawn.exports import ROUTE, Proxy
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.process import ProcessHandle
@@ -130,6 +130,8 @@ async def start_actor(
         named = factory.keywords
         factory = factory.func
     kind = _checked_class(factory)
+    if "packages" in options and package_files is None:
+        raise TypeError(f"`host.actor` has no option 'packages': {NO_PACKAGES_IN_GUESTS}")
     _check_arguments(kind, args, named, options, declared)
     spec = dict(options)
     errors = checked_errors(cast("Collection[type[Exception]]", spec.pop("errors", ())))

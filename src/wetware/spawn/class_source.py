@@ -31,8 +31,13 @@ if TYPE_CHECKING:
 
     from wetware.spawn.module_source import Statement
 
-__all__ = ["files_for_classes"]
+__all__ = ["NO_PACKAGES_IN_GUESTS", "files_for_classes"]
 
+NO_PACKAGES_IN_GUESTS: Final = (
+    "a sandboxed program cannot give an actor packages, so start a copy of the whole program with "
+    "`host.spawn` (docs/guides/supervision.md#children-that-need-packages)"
+)
+_IS_GUEST: Final = sys.platform == "wasi"
 _CONSTANT_CLASSES: Final = frozenset({"decimal.Decimal", "datetime.date", "datetime.timedelta"})
 _STATELESS_MODULES: Final = frozenset({"typing", "typing_extensions"})
 _STATELESS_CLASSES: Final = frozenset(
@@ -59,6 +64,18 @@ def files_for_classes(classes: Sequence[type], *, has_packages: bool) -> dict[st
     return selection.files()
 
 
+def _is_installed(module: str) -> bool:
+    """Return whether a module belongs to an installed package, or to one that a guest's archive bundles."""
+    if distribution_of(module) is not None:
+        return True
+    if not _IS_GUEST:
+        return False
+    from importlib import metadata
+
+    package = package_of(module)  # an archive has no lists of files, but only names
+    return package in metadata.packages_distributions() or any(metadata.distributions(name=package))
+
+
 class _Selection:
     """The statements that have been selected so far."""
 
@@ -79,12 +96,11 @@ class _Selection:
         package = package_of(module)
         if package == "wetware" or package in sys.stdlib_module_names:
             return False
-        if package in (self._own_package, "__main__") or distribution_of(module) is None:
+        if package in (self._own_package, "__main__") or not _is_installed(module):
             return True
         if not self._has_packages:
-            raise _refusal(
-                name, user, f"it needs the package {package!r}: name its distribution in `packages`"
-            )
+            remedy = NO_PACKAGES_IN_GUESTS if _IS_GUEST else "name its distribution in `packages`"
+            raise _refusal(name, user, f"it needs the package {package!r}: {remedy}")
         return False
 
     def add(self, module: str, name: str, user: str) -> None:
