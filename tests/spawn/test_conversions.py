@@ -75,6 +75,19 @@ def sent(value):
     return decode(content)
 
 
+@pytest.mark.parametrize("count", [1, 5000])
+def test_dictionary_whose_values_are_a_generator_is_sent(count):
+    class LastValues(dict):  # like Django's `QueryDict`
+        def items(self):
+            return ((key, values[-1]) for key, values in super().items())
+
+        def values(self):
+            return (value for _, value in self.items())
+
+    given = LastValues({f"k{number}": ["first", "last"] for number in range(count)})
+    assert sent(given) == dict.fromkeys(given, "last")
+
+
 @pytest.mark.parametrize(
     ("value", "hint", "plain"),
     [

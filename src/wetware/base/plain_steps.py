@@ -168,13 +168,12 @@ def encode_or_copy(
     value: object, declared: Declared | None = None, *, is_converted: bool = False
 ) -> bytes | tuple[Steps[bytes], int]:
     """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size."""
-    items = (
-        value.values() if isinstance(value, dict) else value if isinstance(value, _CONTAINER_TYPES) else ()
-    )
-    is_flat = len(items) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))  # a shortcut
+    container = value if isinstance(value, _CONTAINER_TYPES) else ()
+    items = value.values() if isinstance(value, dict) else container  # a subclass may return a generator
+    is_flat = len(container) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))
     if declared is not None and not (is_flat and type(value) is dict and value.keys() <= declared.flat_keys):
         return encode_or_copy(to_sendable(value, declared=declared), is_converted=True)
-    if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):
+    if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):  # the first is a shortcut
         try:
             return plain_data.encode(value)
         except LocalError:
