@@ -278,7 +278,7 @@ def note_result(value: object) -> None:
     """Record a problem if the program's result is a generator whose body has not run."""
     if not _watch.is_active:
         # A session keeps its value in `_`, so Python's own warning would come with a later snippet.
-        if type(value) is CoroutineType and value.cr_code in _watch.host_calls and value.cr_frame is not None:
+        if type(value) is CoroutineType and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
             sys.stderr.write(
                 "warning: the last line's call was never awaited, so it has not run: add `await`\n"
             )
