@@ -63,11 +63,12 @@ class Orders:
 
 @require_POST
 def run_script(request: HttpRequest, customer: str) -> JsonResponse:
-    with Sandbox(capabilities={"orders": Orders(customer)}, limits={"memory": "256MiB"}) as box:
+    with Sandbox(capabilities={"orders": Orders(customer)}, limits={"memory": "256MiB"}, typed=True) as box:
         result = box.run(request.body.decode(errors="replace"), timeout="30s")
     if not result.ok:
         transaction.set_rollback(True)
-        return JsonResponse({"error": result.stderr or str(result.reason)}, status=422)
+        details = result.error.traceback if result.error else result.stderr
+        return JsonResponse({"error": f"{result.reason}\n{details}"}, status=422)
     return JsonResponse({"output": result.stdout + result.stderr})
 
 

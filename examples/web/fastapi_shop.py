@@ -74,7 +74,7 @@ async def run_script(customer: str, request: Request) -> JSONResponse:
     lock = asyncio.Lock()
     async with AsyncSession(engine) as session:
         granted = {"orders": Orders(customer, session, lock)}
-        async with AsyncSandbox(capabilities=granted, limits={"memory": "256MiB"}) as box:
+        async with AsyncSandbox(capabilities=granted, limits={"memory": "256MiB"}, typed=True) as box:
             result = await box.run(source, timeout="30s")
         try:
             async with lock:  # a cancelled call may still be using the session
@@ -84,5 +84,6 @@ async def run_script(customer: str, request: Request) -> JSONResponse:
                 {"error": "a call failed or was not awaited; nothing was saved"}, status_code=422
             )
     if not result.ok:
-        return JSONResponse({"error": result.stderr or str(result.reason)}, status_code=422)
+        details = result.error.traceback if result.error else result.stderr
+        return JSONResponse({"error": f"{result.reason}\n{details}"}, status_code=422)
     return JSONResponse({"output": result.stdout + result.stderr})
