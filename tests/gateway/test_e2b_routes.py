@@ -171,6 +171,7 @@ async def test_what_is_outside_the_subset_is_refused(gateway):
             http.get("/health", headers={"e2b-sandbox-id": sandbox, "e2b-sandbox-port": "8080"}),
         )
     assert [(each.status_code, "not supported" in each.text) for each in responses] == [(501, True)] * 12
+    assert "`ww template set`" in next(each.text for each in responses if each.url.path == "/v3/templates")
 
 
 @pytest.mark.slow

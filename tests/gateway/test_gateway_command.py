@@ -91,12 +91,28 @@ def test_operator_sets_a_secret_for_a_token_and_all_processes_log_its_account(
     assert b"change --access-log" in fleet.ww("gateway", "--access-log", tmp_path / "a/b", code=1).stderr
 
 
-def test_sandbox_of_the_embedded_node_gets_the_default_descriptors(fleet):
-    source = "print(len([open(f'/tmp/{number}', 'w') for number in range(200)]))"
-    with gateway_process(fleet.env) as gateway:
+def test_embedded_node_allows_a_template_256_descriptors(fleet, tmp_path):
+    (volume := tmp_path / "volume").mkdir()  # files in memory do not count as descriptors
+    source = "print(len([open(f'/data/{number}', 'w') for number in range(200)]))"
+    template = b'accounts = "all"\ndirs = { "/data" = "data" }\nlimits = { descriptors = 256 }'
+    with gateway_process(fleet.env, "--volume", f"data={volume}") as gateway:
+        fleet.ww("template", "set", "default", "-", stdin=template, code=0)
         url = f"{gateway.environment['SANDBOX_FUSION_ENDPOINT']}/run_code"
         answer = httpx2.post(url, json={"code": source, "language": "python"}, timeout=280, trust_env=False)
-        assert answer.json()["run_result"]["stdout"] == "200\n"
+        assert answer.json()["run_result"]["stdout"] == "200\n", answer.text
+
+
+def test_gateway_names_a_policy_that_locks_its_operator_out_and_a_node_that_it_will_not_use(fleet):
+    (policy := fleet.folder / "policy.toml").write_text('[login]\npolicy = "allow"\ngrant = "tenant"')
+    with gateway_process(fleet.env, "--no-token", "--policy", policy) as gateway:
+        entry = re.search(r"does not let your own account manage .* add `(.*)` with `(.*)`", gateway.log())
+        policy.write_text("\n".join([policy.read_text(), *entry.groups()]))
+        block_until(lambda: "reloaded the policy" in gateway.log())
+        assert ask(fleet, "token", "ls")["tokens"] == []
+
+        assert "another node has joined" not in gateway.log()
+        fleet.start("--ns", "gateway")
+        block_until(lambda: "another node has joined" in gateway.log())
 
 
 def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node(fleet):

@@ -1,10 +1,12 @@
 """The recipes of the guides on the gateway, with the real clients of E2B and SandboxFusion."""
 
+import json
 import re
 
 import pytest
 from gateways import client_environment
 from guests_fixtures import PYTHON_GUESTS
+from manual_pages import blocks_at
 
 from wetware.wasm.python.command_files import shell_commands
 
@@ -47,6 +49,49 @@ print(found, status({}))
 """
     output = run_client(reader, variables, E2B, blocks[1].code + visit)
     assert re.fullmatch(r"http://8000-\w+\.localhost:49980\n200 403\n", output)
+
+
+CREATE_THREE = """
+from e2b import Sandbox, SandboxException
+
+for _ in range(3):
+    try:
+        print(Sandbox.create("copy").files.read("/data/a.txt"))
+    except SandboxException as error:
+        print(error)
+"""
+READ_ALL = """
+from e2b import Sandbox
+
+print([Sandbox.connect(each.sandbox_id).files.read("/data/a.txt") for each in Sandbox.list().next_items()])
+"""
+
+
+def test_policy_limits_a_token_whose_sandboxes_then_move_to_a_cluster(reader):
+    [policy] = blocks_at("guides/gateway.md#limit-each-account")
+    [move] = blocks_at("guides/gateway-deployment.md#move-to-a-cluster")
+    own_entries = policy.code.replace("YOUR_ID", reader.sh("ww whoami --id").strip())
+    reader.write("policy.toml", own_entries.partition('[accounts."ACCOUNT')[0])
+    gateway = reader.start("exec ww gateway --no-token --policy policy.toml")
+    gateway.wait_for("listens at")
+    token = json.loads(reader.sh("ww token create trial --json"))
+    reader.write("policy.toml", own_entries.replace("ACCOUNT_OF_A_TOKEN", token["account"]))
+    gateway.wait_for("reloaded the policy")
+
+    reader.write("data/a.txt", "tea")
+    cid = reader.sh("ww blob put data --ns gateway").split()[-1]
+    reader.write("copy.toml", f'accounts = "all"\ndirs = {{ "/data" = "{cid}" }}')
+    reader.sh("ww template set copy copy.toml")
+    url = "http://127.0.0.1:49980"
+    variables = f"export E2B_API_KEY={token['token']} E2B_API_URL={url} E2B_SANDBOX_URL={url}\n"
+    assert re.fullmatch(r"tea\ntea\n429: .*sandboxes.*\n", run_client(reader, variables, E2B, CREATE_THREE))
+
+    gateway.process.terminate()
+    gateway.finish()
+    *nodes, start = move.commands.splitlines()
+    reader.sh("\n".join(nodes))
+    reader.start(f"exec {start}").wait_for("listens at")
+    assert run_client(reader, variables, E2B, READ_ALL) == "['tea', 'tea']\n"
 
 
 @pytest.mark.recipe("guides/grading.md")

@@ -245,7 +245,8 @@ class RemoteNode(RemoteWorkMethods):
         if name not in volumes:
             raise LocalError(
                 f"{self.name} has granted no volume {name!r} to this account; "
-                f"it has granted {', '.join(sorted(volumes)) or 'none'}; to upload a folder, pass a `Dir`"
+                f"it has granted {', '.join(sorted(volumes)) or 'none'}; to upload a folder, pass a `Dir`, "
+                "or in a template, the CID from `ww blob put`"
             )
         return volumes[name]._as(Volume)  # noqa: SLF001 - casts the capability
 

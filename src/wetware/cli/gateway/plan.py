@@ -22,6 +22,9 @@ if TYPE_CHECKING:
     from wetware.base.metrics import Metric
     from wetware.cli.gateway.operator import ClientOptions
     from wetware.cli.node_options import NodeOptions
+    from wetware.cluster.core.policy import Policy
+    from wetware.cluster.keys.identity import PeerId
+    from wetware.cluster_node import Cluster
     from wetware.gateway.server import HttpGateway
     from wetware.gateway.sessions import Backend
     from wetware.gateway.settings import Settings
@@ -144,7 +147,6 @@ class Plan:
         from wetware.cluster.keys.key_paths import account_key
         from wetware.gateway.sessions import EmbeddedBackend
         from wetware.tokens.client import TokenAdmin
-        from wetware.wasm.limits import Limits
 
         os.environ["WW_HINTS_FOR"] = "cluster"
         account, ns, cpus = account_key().peer, self.client["ns"], usable_cpus()
@@ -168,12 +170,7 @@ class Plan:
             ):
                 node.features.kept.gate().cores = -(-cpus // self.processes)
                 if setup.policy_file is not None:
-                    if (grant := member.policy.grant_of(account)) and grant.limits.memory is None:
-                        note(
-                            f"the policy sets no memory limit, so a sandbox gets at most "
-                            f"{format_size(Limits().memory)}: for more, add "
-                            '`limits = { memory = "4GiB", descriptors = 256 }`'
-                        )
+                    _note_gaps_of_policy(member.policy, account)
                     watch = setup.policy_file.watch(member.use_policy, lambda _, words, **_facts: note(words))
                     tasks.callback(asyncio.create_task(watch, name="policy file").cancel)
                 registry = node.features.tokens.service().registry
@@ -190,6 +187,11 @@ class Plan:
                     await admin.tokens()  # a process gets no connection until it reaches the store
                 node.features.tokens.service().prepare_templates(account)
                 tasks.callback(asyncio.create_task(_prepare_interpreter(node), name="prepare").cancel)
+                if number == 1:
+                    noting = asyncio.create_task(
+                        _note_unused_node(member, self.processes), name="other nodes"
+                    )
+                    tasks.callback(noting.cancel)
                 gather = None
                 if self.with_metrics:
                     from wetware.cli.metrics import NodeMetrics
@@ -199,6 +201,34 @@ class Plan:
                     gather = metrics.gather
                 yield _Running(EmbeddedBackend(node), token, gather)
                 check_all_saved(await member.drain(GRACE_SECONDS))
+
+
+def _note_gaps_of_policy(policy: Policy, account: PeerId) -> None:
+    """Say what the built-in policy allows, and the operator's own does not."""
+    from wetware.tokens import ADMIN_GRANT
+    from wetware.wasm.limits import Limits
+
+    grant = policy.grant_of(account)
+    if grant is None or ADMIN_GRANT not in grant:
+        note(
+            "the policy does not let your own account manage tokens and templates, or see others' sandboxes: "
+            f'add `[accounts."{account}"]` with `grant = "all"`'
+        )
+    if grant is not None and grant.limits.memory is None:
+        note(
+            f"the policy sets no memory limit, so a sandbox gets at most {format_size(Limits().memory)}: "
+            'for more, add `limits = { memory = "4GiB", descriptors = 256 }`'
+        )
+
+
+async def _note_unused_node(member: Cluster, embedded_count: int) -> None:
+    from wetware.cluster.net.membership import wait_for_node_count
+
+    await wait_for_node_count(member.membership, embedded_count + 1)
+    note(
+        "another node has joined, but a gateway with an embedded node starts no work on other nodes: "
+        "see docs/guides/gateway-deployment.md#move-to-a-cluster"
+    )
 
 
 async def _prepare_interpreter(node: Node) -> None:

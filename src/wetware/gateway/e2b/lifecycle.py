@@ -314,7 +314,9 @@ async def _connect(request: Request, sandbox_id: str) -> Response:
 
 async def _refuse(request: Request) -> Response:
     """Refuse one of E2B's other routes. Its clients would take a 404 for a missing object."""
-    raise unsupported(f"{request.method} {request.scope['path']}")
+    path = request.scope["path"]
+    remedy = "an operator stores a template with `ww template set`; " if "/templates" in path else ""
+    raise unsupported(f"{remedy}{request.method} {path}")
 
 
 for _prefix in ("sandboxes", "templates", "snapshots", "volumes", "secrets", "v2/", "v3/", "unstable/"):
