@@ -68,6 +68,7 @@ def test_jobs_run_once_per_key_in_groups_on_schedules_and_from_a_sandbox(reader,
     checks = """
         assert len(done.attempts) == 3 and "Traceback" in done.stderr
         assert jobs.result("ada").value == 3
+        assert [jobs.result(key).value for key in batch] == [2, 1]
         assert jobs.result("unknown", wait="1h") is None
         assert [each.value for each in welcomes.results()] == ["welcome, ada@example.org"]
 
@@ -88,8 +89,8 @@ def test_jobs_run_once_per_key_in_groups_on_schedules_and_from_a_sandbox(reader,
         jobs.remove("ada")
         assert jobs.add({"ada": "again"}) == 1
         """
-    first, second, added, failure, from_sandbox = reader.python(joined(*blocks, checks)).splitlines()
-    assert ({first, second}, added, from_sandbox) == ({"ada 3", "bob 1"}, "1", "3")
+    first, second, added, failure, batch, from_sandbox = reader.python(joined(*blocks, checks)).splitlines()
+    assert ({first, second}, added, batch, from_sandbox) == ({"ada 3", "bob 1"}, "1", "3", "3")
     assert failure.startswith("False exited with code 1: AttributeError: ")
 
 
@@ -110,12 +111,18 @@ def test_job_retries_when_the_server_says_so_and_gives_up_on_a_missing_customer(
     assert sorted(re.findall(r"(?m)^key (.*)", server.output)) == ["busy", "busy", "gone"]
 
 
-def answer_request(reader, text, answer):
+def wait_for_request(reader, text):
+    """Return the id of the request for approval that has this text."""
+
     def ids():
         questions = json.loads(reader.sh("ww approve --json"))["questions"]
         return [each["id"] for each in questions if text in each["what"]]
 
-    reader.sh(f"ww approve {block_until(ids)[0]} {answer}")
+    return block_until(ids)[0]
+
+
+def answer_request(reader, text, answer):
+    reader.sh(f"ww approve {wait_for_request(reader, text)} {answer}")
 
 
 @pytest.mark.recipe("guides/functions.md")
@@ -137,6 +144,8 @@ def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(r
         """
     assert reader.python(joined(first, refund, bill, more)) == "Ada chose gold\nrefused\nrefused\n"
     worker.wait_for("charged Ada for month 1")
+    for order in "order 17", "order 18":
+        wait_for_request(reader, order)
     assert "paid" not in worker.output
     answer_request(reader, "order 17", "yes")
     answer_request(reader, "order 18", "no 'not returned'")

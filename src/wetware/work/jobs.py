@@ -465,7 +465,7 @@ class Jobs(PausableQueue, JobOutputs):
         """Requeue failed jobs with their priority, files and group, and return how many were requeued.
 
         Args:
-            *keys: the keys of the jobs; by default, all failed jobs.
+            *keys: the keys of the jobs; by default, all failed jobs, which include the cancelled ones.
         """
         wanted, again, runs = set(distinct_keys(keys)), 0, await self._records_by_key(ATTEMPT_HISTORY_PREFIX)
         for key, item in (await self._records_by_key(DONE_PREFIX)).items():

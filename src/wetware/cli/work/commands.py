@@ -363,6 +363,8 @@ class RetryResult:
 def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult | RerunFunctions:
     """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts.
 
+    Cancelled jobs count as failed: remove those that must not run.
+
     For the queue `functions`, this works like `ww function retry`.
     """
 
