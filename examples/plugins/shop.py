@@ -32,7 +32,9 @@ class Shop:
 
 async def serve_here(plugin: str, shop: object) -> None:
     async with wetware.Node() as node:
-        process = await node.spawn(plugin, serve="127.0.0.1:0", capabilities={"shop": shop})
+        process = await node.spawn(
+            plugin, serve="127.0.0.1:0", capabilities={"shop": shop}, isolation="process"
+        )
         assert process.site is not None
         print(f"the plug-in is at {process.site.address}", flush=True)
         print(await process.monitor())
@@ -42,7 +44,12 @@ async def serve_in_cluster(plugin: str, shop: object) -> None:
     async with wetware.connect() as client:
         node = await client.reached()
         process = await node.spawn(
-            plugin, serve="127.0.0.1:0", capabilities={"shop": shop}, stdout="inherit", stderr="inherit"
+            plugin,
+            serve="127.0.0.1:0",
+            capabilities={"shop": shop},
+            isolation="process",
+            stdout="inherit",
+            stderr="inherit",
         )
         assert process.site is not None
         print(f"the plug-in is at {await process.site.address()} on {node.name}", flush=True)

@@ -22,8 +22,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from wetware import AsyncSandbox, Limits, Node
-from wetware.errors import LimitError, LocalError
+from wetware import AsyncSandbox, Limits, Node, Result
+from wetware.errors import LimitError, LocalError, WetwareError
 
 SLOTS, QUEUE, EACH = 8, 100, 4
 CPU, WINDOW = 20.0, 60.0
@@ -63,13 +63,19 @@ class Service:
         """Return a sandbox, which starts at its first use. One with a name continues from its last save."""
         return AsyncSandbox(name=name, cluster=self.node, limits=LIMITS, step_limits=STEP_LIMITS)
 
-    def session(self, user: str, name: str) -> AsyncSandbox:
-        """Return the sandbox of a user's session."""
-        if (user, name) not in self.sessions:
+    async def run_in_session(self, user: str, name: str, source: str, stdin: str) -> Result:
+        """Run a snippet in the sandbox of a user's session."""
+        is_new = (user, name) not in self.sessions
+        if is_new:
             if sum(owner == user for owner, _ in self.sessions) >= SESSIONS:
                 raise RefusedError(429, f"you have {SESSIONS} sessions; go on with one of them")
             self.sessions[user, name] = self.sandbox(f"{user}/{name}")
-        return self.sessions[user, name]
+        try:
+            return await self.sessions[user, name].run(source, stdin=stdin)
+        except WetwareError:
+            if is_new:  # a session that could not start must not count as one of the user's
+                await self.sessions.pop((user, name)).close()
+            raise
 
     async def close(self) -> None:
         """Save all sessions."""
@@ -88,7 +94,7 @@ class Service:
             async with self.slots:
                 source, stdin = asked["source"], asked.get("stdin", "")
                 if name := asked.get("session"):
-                    result = await self.session(user, str(name)).run(source, stdin=stdin)
+                    result = await self.run_in_session(user, str(name), source, stdin)
                 else:
                     async with self.sandbox() as box:
                         result = await box.run(source, stdin=stdin)

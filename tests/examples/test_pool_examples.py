@@ -16,10 +16,10 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 
-async def example(*words):
+async def example(*words, env=None):
     """Start an example as a user would."""
     return await asyncio.create_subprocess_exec(
-        sys.executable, EXAMPLES / words[0], *words[1:], stdout=asyncio.subprocess.PIPE
+        sys.executable, EXAMPLES / words[0], *words[1:], stdout=asyncio.subprocess.PIPE, env=env
     )
 
 
@@ -28,8 +28,11 @@ async def test_pipeline_example_prints_its_counts():
     assert output.decode().splitlines() == ["one 40", "text 20", "number 20"]
 
 
-async def test_shop_example_accepts_orders_until_its_plugin_reaches_a_limit():
-    shop = await example("plugins/shop.py", str(EXAMPLES / "plugins" / "greeter"))
+@pytest.mark.parametrize("options", [[], ["--cluster"]], ids=["alone", "cluster"])
+async def test_shop_example_accepts_orders_until_its_plugin_reaches_a_limit(fleet, options):
+    if options:
+        await asyncio.to_thread(fleet.start, "--serve", "127.0.0.1:*")
+    shop = await example("plugins/shop.py", str(EXAMPLES / "plugins" / "greeter"), *options, env=fleet.env)
     try:
         while not (found := re.search(r"is at (http\S+)", (await shop.stdout.readline()).decode())):
             assert not shop.stdout.at_eof(), "the shop has exited"
