@@ -220,7 +220,7 @@ def planning_milliseconds(found):
 
 def capacity_costs(found):
     kinds = (
-        ("a run: `node.run`, or a task of a [pool](../reference/pool.md)", "per node"),
+        ("a [single run](../reference/ways-to-run.md), without a `Sandbox`", "per node"),
         ("a [job](jobs.md), on the node that runs it", "per node"),
         ("a job, on the store's leader, wherever the job runs", "per cluster"),
     )

@@ -48,7 +48,7 @@ def test_crawler_fetches_the_site_and_survives_a_killed_worker_and_node(reader, 
     site.wait_for("serving")
 
     refused = reader.sh(without_grant)
-    assert re.fullmatch(r"http://www.site.test/: .+\n0 links\n", refused)
+    assert re.fullmatch(r"http://www.site.test/: .+ Permission denied>\n0 links\n", refused)
     assert re.fullmatch(r"[1-9]\d* links\n", reader.sh(with_grant))
     assert re.search(r"(?m)^200 pages with \d+ links; 8 workers are left$", reader.sh(crawl))
     site.kill()

@@ -120,7 +120,7 @@ class Sandbox(Blocking[AsyncSandbox]):
         isolation: "process" for a confined operating-system process, or "shared" for the node's own. "auto"
             is "process" if the system supports that. `HostSpec` has further modes.
         isolation_label: Only sandboxes with the same label can follow each other in one process. Without
-            `isolation`, a label selects the mode "account", which reuses processes.
+            `isolation`, a label selects the mode "account", so the sandbox can get a used process.
         **options: Any other argument raises an error that names the right one.
 
     Attributes:
