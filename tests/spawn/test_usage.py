@@ -8,7 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from memory_cluster import EXIT_7, SLEEP, Cluster, until
 from web_server import WebServer
 
-from wetware import Serve, Usage
+from wetware import AsyncSandbox, Serve, Usage
 from wetware.spawn.usage import RemoteUsage, UsageTotals
 
 APP = """
@@ -28,6 +28,8 @@ REQUESTS = "import urllib.request\nfor _ in range(2): urllib.request.urlopen('ht
 
 class Fiber:
     """Stands in for a process's fiber with a given usage."""
+
+    total_bytes = 0
 
     def __init__(self, cpu_ns, memory_bytes):
         self.cpu_ns, self.memory_bytes, self.size = cpu_ns, memory_bytes, 0
@@ -103,6 +105,21 @@ class TestInside:
                 assert usage.memory == max(result.memory for result in results)
                 assert (usage.calls, usage.requests) == (3, 2)
                 assert usage.bytes > call_bytes + 300
+
+    @pytest.mark.slow
+    @pytest.mark.parametrize("isolation", ["shared", "process"])
+    async def test_cpu_time_before_a_save_is_not_counted_again(self, node, isolation):
+        busy = "import time\nwhile time.process_time() < 3: pass"
+        usage = Usage()
+        async with AsyncSandbox(cluster=node, isolation=isolation, usage=usage) as box:
+            result = await box.run(busy)
+            assert usage.memory >= result.memory > 40 << 20
+            assert 3 <= usage.cpu < 6
+            await box.pause()
+            await box.run("1")
+            async with await box.fork() as fork:
+                await fork.run("1")
+        assert 3 <= usage.cpu < 6
 
     @pytest.mark.slow
     async def test_usage_includes_the_processes_that_serve_requests(self, node, tmp_path):

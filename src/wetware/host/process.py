@@ -221,7 +221,7 @@ class Process:
         """
         if self._usage is None:
             self._usage = Usage()
-            self._usage.begun(self.fiber)
+            self._usage.begun(self.fiber, self.fiber.program.spent_ns)
         return self._usage
 
     @property
@@ -250,7 +250,7 @@ class Process:
     def begun(self) -> None:
         """Start adding this process's resource usage to the usage counters of its ancestors."""
         for usage in self.above:
-            usage.begun(self.fiber)
+            usage.begun(self.fiber, self.fiber.program.spent_ns)
         if self.direct_calls is not None:
             self.charge_for(self.direct_calls)
         if (network := cast("GuestNetwork | None", self.fiber.network)) is not None:

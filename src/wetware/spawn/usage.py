@@ -50,6 +50,7 @@ class ResourceCounters(Protocol):
         cpu_ns: The CPU time used, in nanoseconds.
         memory_bytes: The current memory size; 0 if the engine does not report it.
         size: The initial memory size in bytes. If it is isolated, the memory in use, with its subprocesses'.
+        total_bytes: If it is isolated, its memory size with the shared pages; otherwise 0.
     """
 
     @property
@@ -58,6 +59,8 @@ class ResourceCounters(Protocol):
     def memory_bytes(self) -> int: ...
     @property
     def size(self) -> int: ...
+    @property
+    def total_bytes(self) -> int: ...
 
 
 class Usage:
@@ -72,7 +75,7 @@ class Usage:
     __slots__ = ("__weakref__", "_ended_ns", "_live", "_peak_memory", "bytes", "calls", "requests")
 
     def __init__(self) -> None:
-        self._live: set[ResourceCounters] = set()
+        self._live: dict[ResourceCounters, int] = {}  # with the CPU time that each has inherited
         self._ended_ns = 0
         self._peak_memory = 0
         self.calls = 0
@@ -82,12 +85,15 @@ class Usage:
     @property
     def cpu(self) -> float:
         """The CPU time in seconds."""
-        return (self._ended_ns + sum([process.cpu_ns for process in self._live])) / 1e9
+        return (self._ended_ns + sum(map(self._own_cpu_ns, self._live))) / 1e9
+
+    def _own_cpu_ns(self, process: ResourceCounters) -> int:
+        return max(0, process.cpu_ns - self._live[process])  # an isolated one reports 0 until it has started
 
     @property
     def memory(self) -> int:
         """The peak combined memory of the processes, in bytes."""
-        now = sum([max(process.memory_bytes, process.size) for process in self._live])
+        now = sum([max(each.memory_bytes, each.size, each.total_bytes) for each in self._live])
         self._peak_memory = max(self._peak_memory, now)
         return self._peak_memory
 
@@ -102,17 +108,22 @@ class Usage:
         await asyncio.gather(*(share.refresh() for share in shares))
 
     # --- called by the executor
-    def begun(self, process: ResourceCounters) -> None:
-        """Start counting the resources that a process uses."""
-        self._live.add(process)
+    def begun(self, process: ResourceCounters, inherited_ns: int = 0) -> None:
+        """Start counting the resources that a process uses.
+
+        Args:
+            process: Its counters.
+            inherited_ns: The CPU time of the saved session that it resumes, which was counted back then.
+        """
+        self._live[process] = inherited_ns
 
     def ended(self, process: ResourceCounters) -> None:
         """Record the final usage of a process, and drop the reference to it."""
         if process in self._live:
             # Sample the peak while this process still counts towards it.
             _ = self.memory
-            self._live.remove(process)
-            self._ended_ns += process.cpu_ns
+            self._ended_ns += self._own_cpu_ns(process)
+            del self._live[process]
 
 
 class RemoteUsage:
@@ -125,6 +136,7 @@ class RemoteUsage:
     """
 
     __slots__ = ("_query", "_reported", "_usage", "cpu_ns", "memory_bytes", "size")
+    total_bytes = 0
 
     def __init__(self, usage: Usage, ask: Callable[[], Awaitable[object]]) -> None:
         self._usage = usage

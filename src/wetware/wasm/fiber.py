@@ -154,6 +154,7 @@ class Fiber(FiberStreams):
         *("errands", "posix", "subprocess_ns", "waiting_for", "wanted", "wasi", "woken", "yield_now"),
         "_stack_reader",
     )
+    total_bytes = 0  # as in `IsolatedGuest`; here `size` includes the shared pages
 
     def __init__(
         self,
