@@ -104,6 +104,38 @@ async def test_stack_shows_each_thread_and_task(start, mode):
     assert f"blocked (stuck.py:4), thread {thread}" in lines
 
 
+WAITING_METHODS = """\
+import asyncio
+from wetware.guest import connect
+class Shop:
+    async def at_once(self):
+        await asyncio.Event().wait()
+    async def later(self):
+        await asyncio.sleep(0.001)
+        await asyncio.Event().wait()
+async def main():
+    async with connect() as host:
+        await host.provide(Shop())
+        await asyncio.Event().wait()
+asyncio.run(main())
+"""
+
+
+@BOTH_MODES
+async def test_stack_shows_the_methods_that_are_waiting_in_calls(start, mode):
+    async with start(WAITING_METHODS, isolation=mode) as process:
+        shop = await process.capability()
+        calls = asyncio.gather(shop.at_once(), shop.later(), return_exceptions=True)
+        stack = await stack_with(process, "Shop.at_once (stuck.py:5)", "Shop.later (stuck.py:8)")
+    await calls
+    assert sorted(filter(None, map(own_calls, stack.tasks))) == [
+        [("Shop.at_once", 5)],
+        [("Shop.later", 8)],
+        [("main", 12)],
+    ]
+    assert not any(each.truncated for each in stack.tasks)
+
+
 async def test_line_is_right_at_the_end_of_a_long_function(start):
     body = "    x = max(\n\n        1, 2)\n" * 500
     async with start(

@@ -168,7 +168,7 @@ class Tools:
         step = self._place.current
         (context := step.context.copy()).run(lambda: _callers.set((*_callers.get(), self)))
         with self._calls.call(name, args, named):
-            return await run_in_context(context, step.call(partial(self._start, name, args, named)))
+            return await run_in_context(step.call(partial(self._start, name, args, named)), context)
 
     _call.stays_on_node = True  # type: ignore[attr-defined]  # it chooses the place of each tool itself
     _call.refuses_typed = True  # type: ignore[attr-defined]  # `check_fields` reads only lists and dictionaries

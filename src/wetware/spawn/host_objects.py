@@ -455,7 +455,7 @@ class _ExportedObject(HostObject_Server):
         A handler otherwise inherits the context of some earlier call, and would see that caller's variables.
         """
         context = self._context if self._caller is None else self._caller().context
-        return run_in_context(context.copy(), handler)
+        return run_in_context(handler, context.copy())
 
     async def invoke(
         self, method: str, arguments: Any, number: str, call: object = None, handles: Sequence[Client] = ()
@@ -694,8 +694,11 @@ def _reading_typed(function: Callable[..., object], packed: Packed) -> Steps[tup
 
 
 @coroutine
-def run_in_context(context: Context, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
-    """Run each step of `handler` in `context`. A task would do the same, but takes two loop iterations."""
+def run_in_context(handler: Coroutine[Any, Any, Any], context: Context) -> Generator[Any, None, Any]:
+    """Run each step of `handler` in `context`. A task would do the same, but takes two loop iterations.
+
+    `handler` must be the first parameter, where `stack_reader.py` looks for it.
+    """
     try:
         awaited = context.run(handler.send, None)
         while True:

@@ -130,6 +130,8 @@ def _resume(
 
     An exception references its traceback's frames, which reference the call's arguments. No frame may keep
     the exception, or that cycle would keep the arguments alive until the next garbage collection.
+
+    `handler` must be the first parameter, where `stack_reader.py` looks for it.
     """
     thrown_in: BaseException | None = None
     try:

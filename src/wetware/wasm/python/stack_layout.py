@@ -47,6 +47,7 @@ class StackLayout:
     caller: int
     code: int
     instruction: int
+    first_local: int
     frame_owner: int
     stack_pointer: int
     file_name: int
@@ -99,6 +100,7 @@ def find_layout(image: Region, landmarks: InterpreterAddresses) -> StackLayout |
         caller=table[31],
         code=table[32],
         instruction=table[33],
+        first_local=table[34],
         frame_owner=table[35],
         stack_pointer=table[36],
         file_name=table[39],

@@ -49,8 +49,8 @@ _SNIPPET_RUNNER: Final = ("main", "/0/wetware/guest/snippets.py")
 
 _OWNED_BY_INTERPRETER: Final = 3
 """From this owner on, a frame only marks a call from C."""
-_AWAITING, _EXECUTING = b"\xff", b"\x00"
-"""Two states of a generator's frame."""
+_YIELDING, _AWAITING, _EXECUTING = b"\xfe", b"\xff", b"\x00"
+"""Three states of a generator's frame."""
 _GENERATORS: Final = frozenset({b"coroutine", b"generator", b"async_generator"})
 _GENERATOR_WRAPPERS: Final = frozenset(
     {b"coroutine_wrapper", b"async_generator_asend", b"async_generator_athrow"}
@@ -207,9 +207,15 @@ class _Walk:
             if self._type_name(awaited) not in _GENERATORS:  # usually a future
                 break
             places.append(self._place(frame := awaited + at.generator_frame))
-            if self._state(awaited) != _AWAITING:
+            if (state := self._state(awaited)) == _AWAITING:
+                awaited = word(word(frame + at.stack_pointer) - 4) & ~1
+            elif state == _YIELDING and self._type_name(awaited) == b"generator":
+                # The handlers of calls are stepped by generators, which hold them in their first parameter.
+                # Without this, a stack would show no method of an actor.
+                if not (awaited := word(frame + at.first_local) & ~1):
+                    break
+            else:
                 break
-            awaited = word(word(frame + at.stack_pointer) - 4) & ~1
         return self._call_stack(self._task_name(task), places[::-1], is_whole=True)
 
     def _state(self, generator: int) -> bytes:
