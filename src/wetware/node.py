@@ -24,7 +24,7 @@ from wetware.host.process import Process
 from wetware.host.process_streams import OutputFilterFactory
 from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, build_spawn_plan
 from wetware.services.reuse_labels import label_with_grants
-from wetware.spawn.arguments import check_arguments
+from wetware.spawn.arguments import check_arguments, refuse_callable
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import HostActorSpec, IsolationMode, is_isolated, reuse_label_of, unwrap_actors
 from wetware.wasm.engine import Engine
@@ -349,6 +349,7 @@ class Node(WorkMethods):
             spec["parent"] = runs.find(parent) or parent
         isolated = "isolation" in spec and is_isolated(spec["isolation"])
         if not isinstance(program, Program):
+            refuse_callable(program)
             if spec.get("name") is None and not isinstance(program, bytes):
                 spec["name"] = Path(program).name or None
             loading = loader.load(program)

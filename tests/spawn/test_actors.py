@@ -362,6 +362,12 @@ async def test_programs_and_snippets_start_actors(node, tmp_path):
     assert [(each.stdout, each.stderr) for each in results] == [("42 mine\n", "")] * 3
 
 
+async def test_spawn_of_a_function_or_a_class_points_to_actors(node, cluster):
+    for spawner, given in (node, shouted), ((await cluster.login("ada")).node, Room):
+        with pytest.raises(TypeError, match="start a class with `actor`"):
+            await spawner.spawn(given)
+
+
 async def test_remote_actor_lives_until_it_is_killed_and_is_then_forgotten(cluster):
     there = (await cluster.login("ada")).node
     dialled = await there.dial(cluster.clusters[1].me)

@@ -49,7 +49,7 @@ from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.approval_waits import approval_notifier_for
-from wetware.spawn.arguments import check_arguments
+from wetware.spawn.arguments import check_arguments, refuse_callable
 from wetware.spawn.node_support import check_node_provides, check_node_version
 from wetware.spawn.output_copy import copy_inherited_output
 from wetware.spawn.process import client_of
@@ -353,6 +353,7 @@ class RemoteNode(RemoteWorkMethods):
         if state is not None:  # a saved session
             request.state = state
         else:
+            refuse_callable(program)
             cid, source = await _cid_and_source(program)
             request.program.cid = cid.binary
             if source is not None:

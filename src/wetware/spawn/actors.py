@@ -166,7 +166,7 @@ def _checked_class(kind: object) -> type:
     if found is not kind:
         raise LocalError(
             f"cannot send the class {kind.__qualname__}, because {kind.__module__} does not have it under "
-            "that name: define it at the top level of its module"
+            "that name: define it at the top level of a file, not in a function or at Python's prompt"
         )
     return kind
 

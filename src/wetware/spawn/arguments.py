@@ -19,7 +19,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["OPTIONS", "check_arguments", "check_values", "find_duplicate_mount", "is_text"]
+__all__ = ["OPTIONS", "check_arguments", "check_values", "find_duplicate_mount", "is_text", "refuse_callable"]
 
 
 class _GrantedDirectory(Protocol):
@@ -200,6 +200,14 @@ def check_values(spec: Mapping[str, object]) -> None:
             raise LocalError(f"invalid {name} {given!r:.60}: use {OPTIONS[name].expected}")
         if name == "env" and isinstance(given, Mapping) and asks_for_hash_seed(given):
             log_seed_warning()
+
+
+def refuse_callable(program: object) -> None:
+    """Raise `TypeError` if a function or a class was passed as a program."""
+    if callable(program):
+        raise TypeError(
+            f"cannot spawn {program!r:.80}: pass a program's path or bytes, or start a class with `actor`"
+        )
 
 
 def check_arguments(spec: Mapping[str, object], declared: type, function: str = "spawn") -> None:

@@ -167,7 +167,10 @@ class NodeAccess:
 
         self.account = service.home.partition("/")[0]
         if not self.account:
-            raise LocalError("jobs, services and functions need a cluster: open one with `Cluster(node)`")
+            raise LocalError(
+                "jobs, services and functions need a cluster: open one with `Cluster(node)`, "
+                "or in a test, use the fixture `ww_cluster`"
+            )
         amend = partial(with_signal_space, RESERVED_PREFIX)
         self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/", amend=amend))
         self._blobs = blobs
