@@ -90,7 +90,7 @@ def test_starlette_application_is_built_and_served(reader, blocks):
 @pytest.mark.recipe("guides/testing.md")
 def test_printed_tests_pass(reader, blocks):
     reader.write("test_shop.py", "\n\n".join(block.code for block in blocks))
-    assert "4 passed" in reader.sh("python -m pytest -q test_shop.py")
+    assert "5 passed" in reader.sh("python -m pytest -q test_shop.py")
 
 
 CART = """
