@@ -228,10 +228,19 @@ for name, content in dict(a=b'\\xff' * 12_000, b=b'\\xff' * 5000, c=b'x' * 9000,
 
 
 @pytest.mark.slow
+async def test_call_without_a_session_that_misses_earlier_state_is_told_to_pass_one(node):
+    async with Client(mcp_server.server(node)) as client:
+        for source in "x * 7", "open('a.csv')", "import tabulate":
+            assert "pass the same `session`" in (await called(client, source))["session"]
+            assert "session" not in await called(client, source, session="work")
+        assert "session" not in await called(client, "1 / 0")
+
+
+@pytest.mark.slow
 @pytest.mark.skipif(not shell_commands(), reason="needs the extra `shell`")
 async def test_code_that_misses_the_shells_files_is_told_their_session(node):
     async with Client(mcp_server.server(node, shell_tool=True)) as client:
-        assert "session" not in await called(client, "import mine")
+        assert "run_shell" not in (await called(client, "import mine"))["session"]
         await client.call_tool("run_shell", {"command": "echo x = 7 > mine.py", "session": "work"})
         assert 'pass session="work"' in (await called(client, "import mine"))["session"]
         assert 'pass session="work"' in (await called(client, "open('mine.py')", session="other"))["session"]

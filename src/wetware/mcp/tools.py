@@ -39,6 +39,11 @@ _MAX_REPORTED_ARGUMENTS: Final = 10
 _MAX_NAME_LENGTH: Final = 40
 _SHELL_SESSION: Final = "default"
 _MISSING_PATTERN: Final = re.compile(r"^(ModuleNotFoundError|FileNotFoundError): ", re.MULTILINE)
+_UNDEFINED_PATTERN: Final = re.compile(r"^NameError: ", re.MULTILINE)
+_NO_SESSION_HINT: Final = (
+    "This call had no `session`, so it had no variables, files or installed packages of earlier calls. To "
+    "keep those, pass the same `session` in each call."
+)
 _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 
 Args:
@@ -109,8 +114,7 @@ class ToolServer(MCPServer[None]):
             with _reported_as(ToolError):
                 uploads = _uploads(files or {}, files_base64 or {})
                 step = await workspace().run_python(session, source, stdin, uploads)
-            if shell_tool:
-                step = _with_session_hint(step, session, workspace().shell_session)
+            step = _with_session_hint(step, session, workspace().shell_session if shell_tool else "")
             return await response(step, workspace().resources)
 
         async def run_shell(
@@ -184,16 +188,22 @@ def _reported_as(kind: type[Exception]) -> Iterator[None]:
 
 
 def _with_session_hint(step: Step, session: str, shell_session: str | None) -> Step:
-    """Name the session of `run_shell` if code in another one has missed a module or a file."""
+    """Say which `session` to pass, if code has missed something that another call may have left."""
+    if step.result.ok:
+        return step
     # If that is unknown, the default is a fair guess only for a call that has named no session either.
     other = ("" if session else _SHELL_SESSION) if shell_session is None else shell_session
-    if step.result.ok or other in ("", session) or not _MISSING_PATTERN.search(step.result.stderr):
+    is_missing = _MISSING_PATTERN.search(step.result.stderr)
+    if is_missing and other not in ("", session):
+        name = json.dumps(other, ensure_ascii=False)
+        hint = (
+            f"This code did not run in the session {name}. To use what `run_shell` has written or installed "
+            f"there, pass session={name}."
+        )
+    elif not session and (is_missing or _UNDEFINED_PATTERN.search(step.result.stderr)):
+        hint = _NO_SESSION_HINT
+    else:
         return step
-    name = json.dumps(other, ensure_ascii=False)
-    hint = (
-        f"This code did not run in the session {name}. To use what `run_shell` has written or installed "
-        f"there, pass session={name}."
-    )
     return replace(step, notice=f"{step.notice} {hint}".strip())
 
 
