@@ -23,6 +23,7 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9100"}
     spec:
       automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -65,6 +66,9 @@ spec:
             httpGet: {path: /health, port: http}
           livenessProbe:
             tcpSocket: {port: http} # /health fails while no node answers, which a restart does not mend
+          lifecycle:
+            preStop: # SIGTERM closes the port at once, so the ingress must stop sending requests first
+              exec: {command: [sleep, "10"]}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}

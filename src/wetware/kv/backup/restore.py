@@ -84,13 +84,13 @@ class RestoreServer(Restore_Server):
                     or (item.lease and after.startswith(RESERVED_PREFIX))
                 ):
                     found = (
-                        "jobs, services or secrets"
+                        "jobs, services, secrets or tokens"
                         if after.startswith(RESERVED_PREFIX)
                         else f"the key {after!r}"
                     )
                     raise RemoteError(
                         f"cannot restore into a store that has data ({found}): start the nodes with empty "
-                        "--data directories, or with an unused etcd namespace"
+                        "--data directories, or with an unused etcd namespace, and a gateway with --no-token"
                     )
 
     @contextlib.asynccontextmanager
