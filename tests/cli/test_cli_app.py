@@ -73,6 +73,8 @@ def test_every_listed_command_has_a_summary_and_help(name):
         (["run"], "missing argument 'FILE'"),
         (["run", "--serve", "x.wasm"], "took 'x.wasm' as its address; write --serve 127.0.0.1:8080 FILE"),
         (["run", "--memry", "1", "x.wasm"], "no such option '--memry'"),
+        (["run", "--fuel", "1", "x.wasm"], "run.md#coming-from-wasmtime"),
+        (["run", "-W", "fuel=1", "x.wasm"], "run.md#coming-from-wasmtime"),
         (["run", "--memory", "lots", "x.wasm"], "'lots' is not a size"),
         (["run", "--deadline", "-1s", "x.wasm"], "'-1s' is not a duration"),
         (["run", "--dir", "/nonexistent", "x.wasm"], "'/nonexistent' does not exist"),

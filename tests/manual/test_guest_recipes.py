@@ -159,6 +159,6 @@ def test_javascript_keeps_its_variables_calls_the_host_and_lacks_the_apis_of_nod
     reader.write("eval.js", first_block("guides/plugins.md#evaluate-javascript", "js").code)
     reader.sh(build)
     assert reader.python(blocks[0].code) == "42\nReferenceError: require is not defined\n"
-    missing = "[typeof fetch, typeof URL, typeof Intl, typeof setTimeout].join()"
+    missing = "[typeof console, typeof fetch, typeof URL, typeof Intl, typeof setTimeout].join()"
     program = blocks[0].code.replace("count * tools.price('tea')", missing)
-    assert reader.python(program).startswith('"undefined,undefined,undefined,undefined"\n')
+    assert reader.python(program).startswith('"undefined,undefined,undefined,undefined,undefined"\n')

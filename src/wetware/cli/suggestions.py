@@ -37,6 +37,7 @@ _SYNONYMS: Final = {
     "version": "--version",
 }
 """Maps other tools' command names, and subcommands typed at the top level, to `ww` commands."""
+_WASMTIME_OPTIONS: Final = frozenset({"--fuel", "-W", "-S", "-O", "-C", "-D"})
 
 
 def unknown_command_error(name: str, path: str, known: Iterable[str]) -> CommandError:
@@ -68,6 +69,8 @@ def usage_error(problem: click.UsageError) -> CommandError:
             )
     if isinstance(problem, click.NoSuchOption):
         message, meant = f"no such option {problem.option_name!r}", list(problem.possibilities or ())
+        if path == "ww run" and problem.option_name in _WASMTIME_OPTIONS:
+            return _error(message, (), "for wasmtime's options, see docs/guides/run.md#coming-from-wasmtime")
     return _error(message, meant, f"{path} --help shows its usage")
 
 
