@@ -73,8 +73,6 @@ def test_every_listed_command_has_a_summary_and_help(name):
         (["run"], "missing argument 'FILE'"),
         (["run", "--serve", "x.wasm"], "took 'x.wasm' as its address; write --serve 127.0.0.1:8080 FILE"),
         (["run", "--memry", "1", "x.wasm"], "no such option '--memry'"),
-        (["run", "--fuel", "1", "x.wasm"], "run.md#coming-from-wasmtime"),
-        (["run", "-W", "fuel=1", "x.wasm"], "run.md#coming-from-wasmtime"),
         (["run", "--memory", "lots", "x.wasm"], "'lots' is not a size"),
         (["run", "--deadline", "-1s", "x.wasm"], "'-1s' is not a duration"),
         (["run", "--dir", "/nonexistent", "x.wasm"], "'/nonexistent' does not exist"),
@@ -96,6 +94,12 @@ def test_usage_error_prints_one_message_and_exits_2(ww, arguments, says):
     assert hint.startswith("ww: hint: ")
     assert "--help" in hint
     assert done.stdout == b""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("option", ["--fuel", "-W"])
+def test_option_of_wasmtime_points_to_its_table(ww, option):
+    assert b"run.md#coming-from-wasmtime" in ww("run", option, "1", "x.wasm", input=b"").stderr
 
 
 def test_error_for_a_missing_option_value_suggests_the_help_of_the_command(capsys):

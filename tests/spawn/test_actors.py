@@ -150,7 +150,7 @@ class Looper:
         return {}[key]
 
     def log_more(self):
-        logging.basicConfig(level="INFO", force=True)
+        logging.basicConfig(level="INFO")
 
 
 def shouted(count):

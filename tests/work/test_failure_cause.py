@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from wetware.process.reasons import Exited
+from wetware.process.reasons import Exited, Killed
 from wetware.work.core.failure_cause import failure_cause
 from wetware.work.node.attempts import MAX_ERROR_LENGTH, describe_run_failure
 
@@ -44,6 +44,16 @@ def test_hint_follows_its_exception():
     assert describe_run_failure(Exited(1), stderr) == (
         "exited with code 1: ModuleNotFoundError: No module named 'nothing' hint: pass `packages`"
     )
+
+
+def test_source_line_that_starts_with_an_operator_is_no_margin():
+    stderr = 'Traceback:\n  File "a.py", line 2, in f\n    | flags[name]\n      ~~~~~^^^^^^\nKeyError: 1\n'
+    assert failure_cause(stderr, max_length=100) == "KeyError: 1"
+
+
+def test_run_that_was_stopped_is_not_blamed_on_a_traceback_that_it_has_logged():
+    stderr = stderr_of(LOGGED + "print('halfway', file=sys.stderr)")
+    assert describe_run_failure(Killed(), stderr) == f"{Killed()}: halfway"
 
 
 def test_long_cause_keeps_its_class_and_its_end_within_the_stored_length():

@@ -45,7 +45,7 @@ from wetware.schema.process_capnp import Events
 from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
-from wetware.spawn.arguments import check_arguments
+from wetware.spawn.arguments import check_arguments, refuse_callable
 from wetware.spawn.exports import Proxy
 from wetware.spawn.output_copy import copy_inherited_output, finish_copying
 from wetware.spawn.spec import VOLUME_PREFIX, ActorSpec, SpawnSpec
@@ -222,6 +222,7 @@ class Host:
 
     async def _spawn_on(self, peer: str, program: ChildProgram, spec: ChildSpec) -> Process:
         check_arguments(spec, ChildSpec)
+        refuse_callable(program)
         if isinstance(program, str | os.PathLike):
             spec.setdefault("name", Path(program).name)
             program = Path(program).read_bytes()  # noqa: ASYNC240 - a guest's threads do not run in parallel

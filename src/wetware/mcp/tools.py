@@ -41,8 +41,8 @@ _SHELL_SESSION: Final = "default"
 _MISSING_PATTERN: Final = re.compile(r"^(ModuleNotFoundError|FileNotFoundError): ", re.MULTILINE)
 _UNDEFINED_PATTERN: Final = re.compile(r"^NameError: ", re.MULTILINE)
 _NO_SESSION_HINT: Final = (
-    "This call had no `session`, so it had no variables, files or installed packages of earlier calls. To "
-    "keep those, pass the same `session` in each call."
+    "If an earlier call has created or installed what is missing, pass the same `session` in each call: a "
+    "call without one keeps nothing."
 )
 _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 

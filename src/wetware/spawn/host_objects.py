@@ -637,7 +637,7 @@ def _warn_of_stall(name: str) -> None:
 def _error_for_guest(error: Exception, call_in: object, *, has_started: bool, has_run: bool) -> Exception:
     """Return the error that a guest may see, and log any other."""
     if isinstance(error, REPORTED_ERRORS) and not has_run:
-        if _IS_GUEST:  # the caller gets no traceback, and this may be a bug rather than a refusal
+        if EXIT_HANDLERS:  # in an actor; the caller gets no traceback, and this may be a bug
             _log.info("an exported function has raised an error for its caller", exc_info=error)
         return error
     problem, hint = "has run, but its result cannot be returned" if has_run else "has failed", ""

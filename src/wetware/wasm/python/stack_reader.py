@@ -5,7 +5,7 @@ Invariants:
 1. The memory is hostile, and may change during a walk. It is only read, and only through the process's own
    region. A bad pointer, a cycle or a wrong type truncates the result, and never raises.
 2. A walk visits at most `MAX_VISITS` frames, threads and tasks, and decodes at most `MAX_LINE_TABLE_BYTES`.
-3. Only the names of functions, files and tasks are read, never a variable.
+3. Only the names of functions, files and tasks are read, never the value of a variable.
 4. `close` waits for a walk in another thread, and no walk starts afterwards. So the memory can then be freed.
 
 Source: CPython 3.14, `pycore_debug_offsets.h`, `Modules/_asynciomodule.c` and `InternalDocs/code_objects.md`.

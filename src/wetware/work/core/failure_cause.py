@@ -11,8 +11,10 @@ from typing import Final
 __all__ = ["failure_cause"]
 
 MAX_SEARCHED_LENGTH: Final = 8000
+MAX_SEARCHED_LINES: Final = 100
 MAX_MESSAGE_LINES: Final = 30
 """A traceback that is followed by more lines counts as one that the program has survived."""
+_GROUP_BORDER: Final = "+----------------"
 _GROUP_MARGIN: Final = re.compile(r"^ +(\| ?|\+-.*)")
 """What Python draws around the members of an exception group."""
 _OMISSION: Final = " ... "
@@ -20,7 +22,9 @@ _OMISSION: Final = " ... "
 
 def failure_cause(stderr: str, *, max_length: int) -> str:
     """Return the exception of the last traceback, with all of its message and hint, or else the last line."""
-    lines = [_GROUP_MARGIN.sub("", line) for line in stderr[-MAX_SEARCHED_LENGTH:].splitlines()]
+    lines = stderr[-MAX_SEARCHED_LENGTH:].splitlines()[-MAX_SEARCHED_LINES:]
+    if any(_GROUP_BORDER in line for line in lines):
+        lines = [_GROUP_MARGIN.sub("", line) for line in lines]
     lines = [line for line in lines if line.strip()]
     frames = [number for number, line in enumerate(lines) if line.startswith('  File "')]
     below = lines[frames[-1] :] if frames else []

@@ -53,6 +53,7 @@ from wetware.work.core.replicas import (
     Version,
     parse_run_key,
 )
+from wetware.work.core.retries import request_line
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_result
@@ -330,7 +331,8 @@ class WorkIndex:
         detail = ""
         if state == "failed":
             # After a limit or a trap, the last output is not the cause.
-            cause = failure_cause(result.stderr, max_length=MAX_DETAIL_LENGTH) if result.exit_code else ""
+            said = request_line(result.reason, result.stderr) or result.stderr
+            cause = failure_cause(said, max_length=MAX_DETAIL_LENGTH) if result.exit_code else ""
             detail = cause or str(result.reason)[:MAX_DETAIL_LENGTH]
         return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
 

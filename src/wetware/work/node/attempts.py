@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.reasons import NodeLost
+from wetware.process.reasons import Exited, NodeLost
 from wetware.work.core.failure_cause import failure_cause
 from wetware.work.core.records import AttemptHistory, ignoring_damage
 
@@ -77,4 +77,6 @@ def seconds_since_last_success(runs: AttemptHistory, now: float) -> float:
 
 def describe_run_failure(reason: ExitReason, stderr: str) -> str:
     """Return why a run failed, with its exception."""
+    if not isinstance(reason, Exited):  # it was stopped, so it has survived any traceback
+        stderr = stderr[-MAX_ERROR_LENGTH:].strip().rpartition("\n")[2]
     return ": ".join(filter(None, [str(reason), failure_cause(stderr, max_length=MAX_CAUSE_LENGTH)]))
