@@ -131,6 +131,14 @@ def test_linux_wheel_is_usable_only_if_its_native_code_is_optional(tmp_path, fil
     assert works_without_native_code(make_wheel(tmp_path, "p", files=files, tag=LINUX)) == works
 
 
+@pytest.mark.slow
+async def test_webassembly_wheel_loses_optional_modules_that_cannot_be_linked(index):
+    files = {"lean/__init__.py": GUARDED + "pass", "lean/_fast.so": LIBRARY}  # named as by rapidfuzz
+    index.wheel("lean", files=files, tag=EMSCRIPTEN)
+    delivered, _ = await deliver("lean")
+    assert delivered.keys() == {"lean-1-py3-none-any.whl"}
+
+
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_each_package_comes_in_its_newest_usable_form(index):

@@ -43,7 +43,13 @@ from wetware.packages.download_cache import stamp_of
 from wetware.packages.findings import OBSTACLE_PREFIX, Finding, Kind
 from wetware.packages.retreats import RetreatBound
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
-from wetware.wasm.python.wheels import PYTHON_VERSION, normalize_package_name, write_wheel
+from wetware.wasm.python.wheels import (
+    PYTHON_VERSION,
+    has_library_name,
+    is_machine_code_file,
+    normalize_package_name,
+    write_wheel,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -81,6 +87,13 @@ def _is_portable(file: str) -> bool:
 
 def _is_webassembly(file: str) -> bool:
     return file.removesuffix(".whl").endswith(WASI_PLATFORM_TAGS)
+
+
+def _has_only_unlinkable_code(wheel: Path) -> bool:
+    """Return whether a wheel has native files, but names none of them as the sandbox's modules are named."""
+    with zipfile.ZipFile(wheel) as archive:
+        native = [*filter(is_machine_code_file, archive.namelist())]
+    return bool(native) and not any(map(has_library_name, native))
 
 
 def _is_linux_wheel(wheel: Wheel) -> bool:
@@ -508,7 +521,7 @@ class Chooser:
             return
         self._remember(link, str(path))
         stays = link.filename.endswith("-any.whl") or (
-            self._allows_webassembly and _is_portable(link.filename)
+            self._allows_webassembly and _is_portable(link.filename) and not _has_only_unlinkable_code(path)
         )
         if stays or not works_without_native_code(path):
             original(wanted)

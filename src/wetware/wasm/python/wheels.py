@@ -38,6 +38,7 @@ __all__ = [
     "WASI_PLATFORM_TAGS",
     "NativeCodeError",
     "Wheel",
+    "has_library_name",
     "is_library",
     "is_machine_code_file",
     "merge",
@@ -107,6 +108,11 @@ def normalize_package_name(name: str) -> str:
 def is_machine_code_file(file: str) -> bool:
     """Return whether a file name in a wheel indicates native machine code."""
     return _NATIVE_SUFFIX.search(file) is not None
+
+
+def has_library_name(file: str) -> bool:
+    """Return whether a file in a wheel is named like a native module that can be linked."""
+    return file.endswith((*LIBRARY_SUFFIXES, _EMSCRIPTEN_SUFFIX))
 
 
 def is_library(name: str, content: bytes) -> bool:
