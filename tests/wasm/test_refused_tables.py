@@ -20,6 +20,17 @@ def growing(before="(table $t 1 funcref)", name="$t", type="func", count=1_000_0
     return GROW.format(before=before, name=name, type=type, count=count, then=then).encode()
 
 
+COMPONENT = b"""(component
+    (@custom "odd" "x") (type $main (func (result (result))))
+    (core module $main (table $t 1 funcref) (func (export "run") (result i32)
+        (if (i32.eq (table.grow $t (ref.null func) (i32.const 1000000)) (i32.const -1)) (then unreachable))
+        (i32.const 0)))
+    (core instance $i (instantiate $main))
+    (func $run (type $main) (canon lift (core func $i "run")))
+    (instance $command (export "run" (func $run)))
+    (export "wasi:cli/run@0.2.0" (instance $command)))"""
+
+
 @pytest.fixture
 async def node(shared_node):
     async with shared_node(Node, runners=1, cache=False) as node:
@@ -35,8 +46,9 @@ async def node(shared_node):
         growing("(table 5 funcref) (table $t 1 externref)", type="extern"),
         growing("(table $t 1 1000002 funcref)"),
         growing("(memory 1) (memory 1) (global i32 (i32.const 7)) (table $t 1 funcref)"),
+        COMPONENT,
     ],
-    ids=["no memory", "a memory", "another type", "a maximum beyond the limit", "two memories"],
+    ids=["no memory", "a memory", "another type", "a maximum beyond the limit", "two memories", "component"],
 )
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_crash_after_a_failed_grow_is_reported_as_the_memory_limit(node, source, isolation):

@@ -59,7 +59,8 @@ def report_refused_table_growth(bytecode: bytes) -> bytes:
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < len(data):
             begin, number, size = cursor.pos, cursor.read_byte(), cursor.read_unsigned()
-            content = bytes(data[cursor.skip(size) : cursor.pos]) if number == _CORE_MODULE_SECTION else b""
+            start = cursor.skip(size)
+            content = bytes(data[start : cursor.pos]) if number == _CORE_MODULE_SECTION else b""
             made = report_refused_table_growth(content)
             parts += [data[begin : cursor.pos]] if made is content else _encode_section(number, [made])
         return b"".join(parts)
