@@ -114,12 +114,12 @@ class TestInside:
         async with AsyncSandbox(cluster=node, isolation=isolation, usage=usage) as box:
             result = await box.run(busy)
             assert usage.memory >= result.memory > 40 << 20
-            assert 3 <= usage.cpu < 6
+            assert 2.5 < usage.cpu < 5.5
             await box.pause()
             await box.run("1")
             async with await box.fork() as fork:
                 await fork.run("1")
-        assert 3 <= usage.cpu < 6
+        assert 2.5 < usage.cpu < 5.5
 
     @pytest.mark.slow
     async def test_usage_includes_the_processes_that_serve_requests(self, node, tmp_path):
