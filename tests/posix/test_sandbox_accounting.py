@@ -149,7 +149,7 @@ async def test_interpreted_root_keeps_its_deep_stack_and_its_threads():
 
 @pytest.mark.nightly
 async def test_interpreted_worker_holds_many_threads_and_python_children(monkeypatch):
-    monkeypatch.setattr("wetware.wasm.python.command_files.shell_commands", dict)  # slow to compile
+    monkeypatch.setattr("wetware.wasm.isolation.shell_code.shell_commands", dict)  # slow to compile
     source = """
 import subprocess, threading
 together = threading.Barrier(17)
