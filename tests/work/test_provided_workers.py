@@ -92,7 +92,7 @@ def test_default_grace_covers_a_job_and_fits_the_timeouts_of_stops(real_timers):
     files = "".join(each.read_text() for each in (Path(__file__).parents[2] / "deploy").iterdir())
     allowed = [int(each) for each in re.findall(r"(?:TimeoutStopSec=|GracePeriodSeconds: )(\d+)", files)]
     allowed += [each.default for each in stop_command.params if each.name == "timeout"]
-    assert len(allowed) == 5
+    assert len(allowed) == 6
     assert min(*allowed, STOP_WAIT_SECONDS) > environment.GRACE_SECONDS + DRAIN_TIMEOUT_SECONDS
 
 
