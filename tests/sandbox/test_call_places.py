@@ -14,7 +14,7 @@ from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from memory_cluster import Cluster
 
 import wetware
-from wetware import Node, exported, leash
+from wetware import AsyncSandbox, Node, exported, leash
 from wetware.agents.async_session import AsyncSession
 from wetware.agents.session import Session
 from wetware.base import plain_data
@@ -190,6 +190,24 @@ async def test_tool_may_exit_or_close_its_session():
         assert session.run("close()").reason.kind == "killed"
 
 
+async def test_cancelled_call_never_starts_when_the_callers_loop_continues():
+    async def work():
+        ran.append(1)
+
+    async def cancel_a_call():
+        task = asyncio.create_task(place.current.call(work))
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
+
+    ran, place = [], CallPlace("caller")
+    with closing(asyncio.new_event_loop()) as stopped:
+        WAITER.set(stopped)
+        await place.step(cancel_a_call(), is_last=True)
+        await asyncio.to_thread(stopped.run_until_complete, asyncio.sleep(0.01))
+    assert not ran
+
+
 async def test_cancelled_calls_never_pile_up_for_a_busy_thread():
     async def flood():
         for _ in range(5):
@@ -229,6 +247,29 @@ async def test_ended_run_returns_after_its_function_and_starts_no_further_one(is
     async with Node() as node:
         result = await node.run(source, capabilities={"f": work if is_async else plain}, call_in="caller")
         assert (result.reason.kind, finished) == ("killed", [True])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["close", "kill"])
+async def test_ended_sandbox_returns_after_the_clean_up_of_a_call_that_was_not_awaited(end):
+    async def query():
+        started.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            cancelled.set()
+            await release.wait()
+
+    started, cancelled, release = asyncio.Event(), asyncio.Event(), asyncio.Event()
+    async with AsyncSandbox(capabilities={"query": query, "started": started.wait}) as box:
+        source = "import asyncio\ntask = asyncio.ensure_future(query())\nawait started()"
+        assert (await box.run(source)).ok
+        ending = asyncio.create_task(getattr(box, end)())
+        await cancelled.wait()
+        finished_early, _ = await asyncio.wait([ending], timeout=1)
+        release.set()
+        await ending
+    assert not finished_early
 
 
 @ISOLATED_TOO

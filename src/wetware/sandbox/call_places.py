@@ -6,8 +6,8 @@ Invariants:
    other step's thread, event loop or context variables.
 2. Calls start in the order of arrival, and plain functions do not overlap, unless the place `is_parallel`.
 3. A thread keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
-4. With "caller", a step ends only after its running plain functions, and a run after its async ones too. Its
-   other calls are refused: the caller may close their transaction next.
+4. With "caller", a step ends only after its running plain functions, and a run or a session after its async
+   ones too. Its other calls are refused: the caller may close their transaction next.
 
 Tests: `tests/sandbox/test_call_places.py`.
 """
@@ -41,10 +41,12 @@ __all__ = ["WAITER", "BlockedThread", "CallIn", "CallPlace"]
 
 CallIn = Literal["caller", "thread", "node"]
 _T = TypeVar("_T")
+_Unfinished = dict[asyncio.Future[None], asyncio.AbstractEventLoop]
+"""For each async function that runs, a future that is set at its end, and the event loop on which it runs."""
 
 MAX_PARALLEL_THREADS: Final = 32
 CLEANUP_SECONDS: Final = 30.0
-"""How long a run waits for async functions. A process to which it has passed one could keep that busy."""
+"""How long `finish` waits for async functions. Another process that holds one could keep that busy."""
 
 
 class BlockedThread:
@@ -69,7 +71,9 @@ class CallPlace:
 
     def __init__(self, call_in: CallIn, *, is_parallel: bool = False) -> None:
         slots = asyncio.Semaphore(MAX_PARALLEL_THREADS if is_parallel else 1)
-        self._new_step = partial(_Step, weakref.ref(self), call_in, slots, is_parallel)
+        self._call_in = call_in
+        self._unfinished: _Unfinished = {}
+        self._new_step = partial(_Step, weakref.ref(self), call_in, slots, is_parallel, self._unfinished)
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
         self.current = self._between_steps = self._new_step(context, None)
@@ -105,7 +109,16 @@ class CallPlace:
             return await running
         finally:
             self.current = self._between_steps
-            await step.end(is_last=is_last)
+            await step.end()
+            if is_last and not step.is_abandoned:
+                await self.finish()
+
+    async def finish(self) -> None:
+        """Wait for the clean-up of the async functions that the end of the process has cancelled."""
+        # A function cannot end while its event loop is stopped, as at the end of the user's program.
+        unfinished = [ended for ended, loop in self._unfinished.items() if loop.is_running()]
+        if self._call_in == "caller" and unfinished:
+            await asyncio.wait(unfinished, timeout=CLEANUP_SECONDS)
 
 
 class _StepTagger(Membrane):
@@ -132,6 +145,7 @@ class _Step:
         call_in: CallIn,
         slots: asyncio.Semaphore,
         is_parallel: bool,
+        unfinished: _Unfinished,
         context: Context,
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
@@ -143,9 +157,14 @@ class _Step:
         self._slots = asyncio.Semaphore() if self._blocked else slots
         self._is_parallel, self._is_refusing, self._is_in_thread = is_parallel, False, False
         self._pool: ThreadPoolExecutor | None = None
-        self._awaited: set[asyncio.Future[None]] = set()
+        self._unfinished = unfinished
         # Weak, or the objects that a snippet has dropped would stay until the end of its step.
         self._views: weakref.WeakKeyDictionary[Server, Client | Server] | None = None
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the thread that has waited for this step has left, as after Ctrl-C."""
+        return self._blocked is not None and self._blocked.has_left
 
     def adopt(self, held: Client | Server) -> Client | Server:
         place = self._place()
@@ -175,19 +194,41 @@ class _Step:
         loop, waiter = asyncio.get_running_loop(), self.waiter
         if self.call_in != "node" and waiter is not loop:
             if isinstance(waiter, asyncio.AbstractEventLoop):
-                return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work), waiter))
+                return await self._on_other_loop(work, waiter)
             if self._is_parallel:
                 abandoned: Future[None] = Future()
                 try:
                     return await self._in_thread(lambda: asyncio.run(_awaiting(work, abandoned)))
                 finally:
                     abandoned.set_result(None)
-        self._awaited.add(ended := loop.create_future())
+        mark_ended = self._track(loop)
         try:
             return await work
         finally:
-            self._awaited.remove(ended)
+            mark_ended()
+
+    async def _on_other_loop(self, work: Awaitable[object], other: asyncio.AbstractEventLoop) -> object:
+        abandoned: Future[None] = Future()
+        running = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work, abandoned), other))
+        mark_ended = self._track(other)
+        running.add_done_callback(lambda _running: mark_ended())
+        try:
+            # Without the shield, a cancellation would end `running` before the function has cleaned up.
+            return await asyncio.shield(running)
+        except asyncio.CancelledError:
+            abandoned.set_result(None)
+            raise
+
+    def _track(self, loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
+        """Make `CallPlace.finish` wait for a function on `loop`, until the returned function is called."""
+        ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._unfinished[ended] = loop
+
+        def mark_ended() -> None:
+            del self._unfinished[ended]
             ended.set_result(None)
+
+        return mark_ended
 
     async def _in_thread(self, function: Callable[[], object]) -> object:
         await self._slots.acquire()
@@ -240,22 +281,19 @@ class _Step:
             raise raised
         return result
 
-    async def end(self, *, is_last: bool) -> None:
+    async def end(self) -> None:
         self._views = None  # a reference cycle
         self._pool = None  # its threads exit once they are idle
         self._is_refusing = self.call_in == "caller"
-        if self._is_refusing and not (self._blocked and self._blocked.has_left):
-            if self._is_in_thread:
-                await (self._wait_for_thread() if self._blocked else uninterrupted(self._wait_for_thread()))
-            if is_last and self._awaited:  # the end of the process cancels them; a session's can continue
-                await asyncio.wait(self._awaited, timeout=CLEANUP_SECONDS)
+        if self._is_refusing and self._is_in_thread and not self.is_abandoned:
+            await (self._wait_for_thread() if self._blocked else uninterrupted(self._wait_for_thread()))
 
     async def _wait_for_thread(self) -> None:
         async with self._slots:
             pass
 
 
-async def _awaiting(work: Awaitable[object], abandoned: Future[None] | None = None) -> object:
+async def _awaiting(work: Awaitable[object], abandoned: Future[None]) -> object:
     """Await `work` on this loop, and cancel it once `abandoned` is set."""
     task = asyncio.current_task()
     assert task is not None
@@ -264,8 +302,11 @@ async def _awaiting(work: Awaitable[object], abandoned: Future[None] | None = No
         with contextlib.suppress(RuntimeError):  # it has returned, and its loop is closed
             task.get_loop().call_soon_threadsafe(task.cancel)
 
-    if abandoned is not None:
-        abandoned.add_done_callback(cancel)
+    if abandoned.done():  # this loop was busy or stopped, and the function must not start this late
+        if inspect.iscoroutine(work):
+            work.close()
+        raise asyncio.CancelledError
+    abandoned.add_done_callback(cancel)
     try:
         return await work
     except SystemExit as error:  # it would stop this loop

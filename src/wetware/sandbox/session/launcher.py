@@ -125,6 +125,11 @@ class Launcher:
         saved = None if start is None else start.limits
         return with_agent_defaults(limits, self._given_limits.given, self.node.max_limits, saved)
 
+    async def finish_calls(self) -> None:
+        """Wait for the host functions of the ended session; see `CallPlace.finish`."""
+        if self._call_place is not None:
+            await self._call_place.finish()
+
     async def launch(self, origin: Origin) -> Launched:
         """Start a process. It gets the files of a state without variables only with `keep_files`."""
         start = None if origin.start is None else await self.node.sessions.find(origin.start)
