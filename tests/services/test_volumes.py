@@ -138,7 +138,7 @@ async def test_volume_allows_one_writer_or_many_readers(world):
     reading = volume.read_only().volume
     writer = await there.spawn(SLEEP, dirs={"/data": one})
     for above_same_below in (volume, one, await inner(one, "below"), reading):
-        with pytest.raises(RemoteError, match=f"in use by process {writer.pid}"):
+        with pytest.raises(RemoteError, match=f"in use by process {writer.pid},.* read-only, as NAME:ro"):
             await there.spawn(SLEEP, dirs={"/data": above_same_below})
     beside = await there.spawn(SLEEP, dirs={"/data": other})
     for process in (writer, beside):

@@ -211,8 +211,8 @@ class DirectoriesInUse(Generic[P]):
             for other, written, who in taken:
                 if (writable or written) and (place.is_relative_to(other) or other.is_relative_to(place)):
                     raise FailedError(
-                        f"the directory is already in use by {who}, "
-                        "and cannot be shared if either use is writable"
+                        f"the directory is already in use by {who}, and cannot be shared if either use is "
+                        "writable: grant it read-only, as NAME:ro, or give each use its own directory"
                     ).with_code("" if who == itself else "directory-busy")
             taken.append((place, writable, itself))
 

@@ -405,7 +405,8 @@ def _missing_package_hint(module: str, package: str, files: Collection[str]) -> 
             grant = "ask the operator to add it to the template"
         return f"use `%pip install {package}` if it is installable; otherwise {grant}"
     if audience == "snippet":
-        return f'packages=["{package}"] gives the snippet the package'
+        install = f"in a session with `installable`, so does `%pip install {package}`"
+        return f'packages=["{package}"] gives the snippet the package; {install}'
     declared = next((name for name in ("requirements.txt", "pyproject.toml") if name in files), None)
     if declared is not None:
         return (
