@@ -215,6 +215,7 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
     """The hints refer to arguments of `wetware.run`."""
     for source, way in {
         "import openpyxl": 'packages=["openpyxl"]',
+        "from bs4 import Tag": "with `installable`, so does `%pip install beautifulsoup4`",
         "import bs4": 'packages=["beautifulsoup4"]',
         "import polars": "polars has native code",
         "import xarray": "xarray needs pandas, which comes with the extra `data`",
