@@ -20,13 +20,6 @@ async def main():
                 assert (await python.run(sys.argv[1])).ok
 asyncio.run(main())
 """
-ADD_MEMFD = """
-import ctypes, os
-if not hasattr(os, "memfd_create"):
-    os.MFD_CLOEXEC, os.MFD_ALLOW_SEALING = 1, 2
-    os.memfd_create = lambda name, flags=1: ctypes.CDLL(None).memfd_create(name.encode(), flags)
-"""
-"""Format 4 cannot save without this function, which a Python for an old C library lacks."""
 OPEN = """
 import os, sqlite3, tempfile
 text, log, raw = open('text', 'w'), open('log', 'ab', 0), os.open('raw', os.O_RDWR | os.O_CREAT)
@@ -41,15 +34,11 @@ log.write(b'2'); nameless.seek(0)
 """
 
 
-def save_with_old_version(env, source):
-    subprocess.run([sys.executable, "-c", ADD_MEMFD + SAVE, source], env=env, check=True)
-
-
 @pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=4, last=7))
 async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monkeypatch):
     env = environment(checkout_or_skip(version), tmp_path)
-    save_with_old_version(env, OPEN)
+    subprocess.run([sys.executable, "-c", SAVE, OPEN], env=env, check=True)  # noqa: ASYNC221 - nothing else runs
     monkeypatch.setenv("WW_DATA", env["WW_DATA"])
     async with wetware.Node() as node:
         for name in ("used", "unused"):
@@ -68,7 +57,8 @@ async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monk
 @pytest.mark.parametrize("version", formats(first=4))
 async def test_session_of_an_earlier_version_resumes_with_its_open_files(version, tmp_path, monkeypatch):
     env = environment(checkout_or_skip(version), tmp_path)
-    save_with_old_version(env, OPEN + "\n".join(WRITES).format(1))
+    source = OPEN + "\n".join(WRITES).format(1)
+    subprocess.run([sys.executable, "-c", SAVE, source], env=env, check=True)  # noqa: ASYNC221 - as above
     monkeypatch.setenv("WW_DATA", env["WW_DATA"])
     async with wetware.Node() as node:
         for name, isolation in ("used", "shared"), ("unused", "process"):

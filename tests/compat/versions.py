@@ -150,7 +150,8 @@ def restore(written, target):
 
 def python_path(tree):
     """Return the `PYTHONPATH` for a source tree."""
-    return os.pathsep.join(str(folder) for folder in (tree / "src", packages(tree)) if folder)
+    additions = Path(__file__).parent / "with_memfd" if tree.name == FORMATS[4] else None
+    return os.pathsep.join(str(folder) for folder in (tree / "src", packages(tree), additions) if folder)
 
 
 def environment(tree, folder, **changes):
@@ -177,7 +178,7 @@ def with_clock_set_back(env: dict[str, str], scratch: Path) -> dict[str, str]:
         "time.time_ns = lambda: real() - 400 * 86400 * 10**9\n"
         "time.time = lambda: time.time_ns() / 1e9\n"
     )
-    return {**env, "PYTHONPATH": f"{env['PYTHONPATH']}{os.pathsep}{scratch}"}
+    return {**env, "PYTHONPATH": f"{scratch}{os.pathsep}{env['PYTHONPATH']}"}
 
 
 def ww(env, *words, code=0, stdin=b""):
