@@ -190,7 +190,7 @@ async def test_tool_may_exit_or_close_its_session():
         assert session.run("close()").reason.kind == "killed"
 
 
-async def test_cancelled_call_never_starts_when_the_callers_loop_continues():
+async def test_cancelled_call_ends_while_the_callers_loop_is_stopped_and_never_starts():
     async def work():
         ran.append(1)
 
@@ -198,7 +198,8 @@ async def test_cancelled_call_never_starts_when_the_callers_loop_continues():
         task = asyncio.create_task(place.current.call(work))
         await asyncio.sleep(0)
         task.cancel()
-        await asyncio.wait([task])
+        await asyncio.wait([task], timeout=CAP)
+        assert task.cancelled()
 
     ran, place = [], CallPlace("caller")
     with closing(asyncio.new_event_loop()) as stopped:
@@ -206,6 +207,30 @@ async def test_cancelled_call_never_starts_when_the_callers_loop_continues():
         await place.step(cancel_a_call(), is_last=True)
         await asyncio.to_thread(stopped.run_until_complete, asyncio.sleep(0.01))
     assert not ran
+
+
+async def test_cancelled_call_keeps_its_slot_while_it_cleans_up_on_the_callers_loop():
+    async def work():
+        started.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await release.wait()
+
+    async def cancel_a_call():
+        task = asyncio.create_task(place.current.call(work))
+        await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(started.wait(), here))
+        task.cancel()
+        await asyncio.wait([task], timeout=0.2)
+        has_ended_early = task.done()
+        here.call_soon_threadsafe(release.set)
+        await asyncio.wait([task])
+        return has_ended_early
+
+    here, place = asyncio.get_running_loop(), CallPlace("caller")
+    started, release = asyncio.Event(), asyncio.Event()
+    WAITER.set(here)
+    assert not await asyncio.to_thread(asyncio.run, place.step(cancel_a_call()))
 
 
 async def test_cancelled_calls_never_pile_up_for_a_busy_thread():

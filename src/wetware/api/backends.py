@@ -212,11 +212,12 @@ class SessionBackend:
         self._requests.interrupt(_INTERRUPTION)  # a save waits for them
         if delete:
             await (await self._interpreter()).delete()
-            return
-        await self._wake_after_reported_loss()
-        await self._python.close()
-        if self._is_named and self._lost_state:
-            _log.warning("a sandbox was closed with an unreported loss: %s", notice_of(self._lost_state))
+        else:
+            await self._wake_after_reported_loss()
+            await self._python.close()
+            if self._is_named and self._lost_state:
+                _log.warning("a sandbox was closed with an unreported loss: %s", notice_of(self._lost_state))
+        await self._python._finish_calls()  # noqa: SLF001 - not public
 
 
 class KeptBackend:

@@ -5,8 +5,8 @@ Invariants:
 1. A call belongs to the step during which it arrives, even if several runs share its object. It uses no
    other step's thread, event loop or context variables.
 2. Calls start in the order of arrival, and plain functions do not overlap, unless the place `is_parallel`.
-3. A thread keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
-4. With "caller", a step ends only after its running plain functions, and a run or a session after its async
+3. A call keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
+4. With "caller", a step ends only after its running plain functions, and a run or a `Sandbox` after its async
    ones too. Its other calls are refused: the caller may close their transaction next.
 
 Tests: `tests/sandbox/test_call_places.py`.
@@ -41,12 +41,11 @@ __all__ = ["WAITER", "BlockedThread", "CallIn", "CallPlace"]
 
 CallIn = Literal["caller", "thread", "node"]
 _T = TypeVar("_T")
-_Unfinished = dict[asyncio.Future[None], asyncio.AbstractEventLoop]
-"""For each async function that runs, a future that is set at its end, and the event loop on which it runs."""
 
 MAX_PARALLEL_THREADS: Final = 32
 CLEANUP_SECONDS: Final = 30.0
 """How long `finish` waits for async functions. Another process that holds one could keep that busy."""
+_LOOP_CHECK_SECONDS: Final = 0.05
 
 
 class BlockedThread:
@@ -72,7 +71,7 @@ class CallPlace:
     def __init__(self, call_in: CallIn, *, is_parallel: bool = False) -> None:
         slots = asyncio.Semaphore(MAX_PARALLEL_THREADS if is_parallel else 1)
         self._call_in = call_in
-        self._unfinished: _Unfinished = {}
+        self._unfinished: set[asyncio.Future[None]] = set()  # one for each async function that runs
         self._new_step = partial(_Step, weakref.ref(self), call_in, slots, is_parallel, self._unfinished)
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
@@ -115,10 +114,8 @@ class CallPlace:
 
     async def finish(self) -> None:
         """Wait for the clean-up of the async functions that the end of the process has cancelled."""
-        # A function cannot end while its event loop is stopped, as at the end of the user's program.
-        unfinished = [ended for ended, loop in self._unfinished.items() if loop.is_running()]
-        if self._call_in == "caller" and unfinished:
-            await asyncio.wait(unfinished, timeout=CLEANUP_SECONDS)
+        if self._call_in == "caller" and self._unfinished:
+            await asyncio.wait(self._unfinished, timeout=CLEANUP_SECONDS)
 
 
 class _StepTagger(Membrane):
@@ -145,7 +142,7 @@ class _Step:
         call_in: CallIn,
         slots: asyncio.Semaphore,
         is_parallel: bool,
-        unfinished: _Unfinished,
+        unfinished: set[asyncio.Future[None]],
         context: Context,
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
@@ -194,41 +191,20 @@ class _Step:
         loop, waiter = asyncio.get_running_loop(), self.waiter
         if self.call_in != "node" and waiter is not loop:
             if isinstance(waiter, asyncio.AbstractEventLoop):
-                return await self._on_other_loop(work, waiter)
-            if self._is_parallel:
+                work = _on_other_loop(work, waiter)
+            elif self._is_parallel:
                 abandoned: Future[None] = Future()
                 try:
                     return await self._in_thread(lambda: asyncio.run(_awaiting(work, abandoned)))
                 finally:
                     abandoned.set_result(None)
-        mark_ended = self._track(loop)
+        ended: asyncio.Future[None] = loop.create_future()
+        self._unfinished.add(ended)
         try:
             return await work
         finally:
-            mark_ended()
-
-    async def _on_other_loop(self, work: Awaitable[object], other: asyncio.AbstractEventLoop) -> object:
-        abandoned: Future[None] = Future()
-        running = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work, abandoned), other))
-        mark_ended = self._track(other)
-        running.add_done_callback(lambda _running: mark_ended())
-        try:
-            # Without the shield, a cancellation would end `running` before the function has cleaned up.
-            return await asyncio.shield(running)
-        except asyncio.CancelledError:
-            abandoned.set_result(None)
-            raise
-
-    def _track(self, loop: asyncio.AbstractEventLoop) -> Callable[[], None]:
-        """Make `CallPlace.finish` wait for a function on `loop`, until the returned function is called."""
-        ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._unfinished[ended] = loop
-
-        def mark_ended() -> None:
-            del self._unfinished[ended]
+            self._unfinished.remove(ended)
             ended.set_result(None)
-
-        return mark_ended
 
     async def _in_thread(self, function: Callable[[], object]) -> object:
         await self._slots.acquire()
@@ -291,6 +267,20 @@ class _Step:
     async def _wait_for_thread(self) -> None:
         async with self._slots:
             pass
+
+
+async def _on_other_loop(work: Awaitable[object], other: asyncio.AbstractEventLoop) -> object:
+    """Await `work` on another event loop. As on this one, a cancellation waits for its clean-up."""
+    abandoned: Future[None] = Future()
+    running = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(_awaiting(work, abandoned), other))
+    try:
+        return await asyncio.shield(running)
+    except asyncio.CancelledError:
+        abandoned.set_result(None)
+        # Nothing reports that a loop has stopped, as at the end of a program, and the work then never ends.
+        while not running.done() and other.is_running():
+            await asyncio.wait([running], timeout=_LOOP_CHECK_SECONDS)
+        raise
 
 
 async def _awaiting(work: Awaitable[object], abandoned: Future[None]) -> object:

@@ -128,12 +128,13 @@ class Interpreter:
         """End the interpreter, as leaving its `async with` block does. A named one is saved first."""
         self._before_request = None
         await self._owner.close()
+
+    async def _finish_calls(self) -> None:
         await self._launcher.finish_calls()
 
     async def delete(self) -> None:
         """End the interpreter without saving it, and delete what is saved under its name."""
         await self._owner.delete()
-        await self._launcher.finish_calls()
 
     @property
     def alive(self) -> bool:
