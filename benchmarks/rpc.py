@@ -613,8 +613,8 @@ def profile(report, _folder):
 
     shares = defaultdict(float)
     for (file, _line, name), (_, _, own, _, _) in asyncio.run(main()).items():
-        if "wetware" in file:
-            shares[file.split("wetware/")[1]] += own
+        if "/wetware/" in file:
+            shares[file.rpartition("/wetware/")[2]] += own
         elif "lab" in file:
             shares["generated code and handlers"] += own
         elif file == "~":
