@@ -74,3 +74,17 @@ def test_previous_release_resumes_a_current_session_with_its_open_files(tmp_path
     check = "assert open('text').read() == open('raw').read() == '12' and 'db' in os.listdir()"
     source = "\n".join([*WRITES, check]).format(2)
     subprocess.run([sys.executable, "-c", SAVE, source], env=old, check=True)
+
+
+def test_current_session_connects_to_its_listener_on_the_previous_release(tmp_path):
+    """That host cannot put a descriptor into the listener's process."""
+    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(PREVIOUS_RELEASE)))
+    source = """
+from multiprocessing.connection import Client, Listener
+with Listener() as listener, Client(listener.address) as client:
+    client.send('tea')
+    with listener.accept() as connection:
+        assert connection.recv() == 'tea'
+"""
+    for env in new, old:
+        subprocess.run([sys.executable, "-c", SAVE, source], env=env, check=True)

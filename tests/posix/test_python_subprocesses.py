@@ -126,6 +126,20 @@ increase()
 
 
 @pytest.mark.slow
+async def test_listener_gets_the_message_of_a_client_that_has_exited(session):
+    source = """
+from multiprocessing.connection import Listener
+client = "import sys; from multiprocessing.connection import Client; Client(sys.argv[1]).send('tea')"
+with Listener() as listener:
+    code = python('-c', client, listener.address).returncode
+    with listener.accept() as connection:
+        message = connection.recv()
+[code, message]
+"""
+    assert await value_of(session, source) == [0, "tea"]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("pool", ["multiprocessing.Pool", "concurrent.futures.ProcessPoolExecutor"])
 @pytest.mark.parametrize("processes", [0, 2])
 async def test_pools_have_processes_only_with_the_option(node, pool, processes):

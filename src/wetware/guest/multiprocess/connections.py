@@ -46,6 +46,16 @@ class TwoWayConnection(_Connection):
         return _rebuild, (reduction.DupFd(self.fileno()), reduction.DupFd(self._writer))
 
 
+class _OfferedConnection:
+    """The offers of a connection's pipes. Unpickling takes them, and gives the connection."""
+
+    def __init__(self, reader: OfferedDescriptor, writer: OfferedDescriptor) -> None:
+        self._offers = reader, writer
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return _rebuild, self._offers
+
+
 def _rebuild(reader: OfferedDescriptor, writer: OfferedDescriptor) -> TwoWayConnection:
     return TwoWayConnection(reader.detach(), writer.detach())
 
@@ -92,8 +102,12 @@ def _connect(address: object) -> object:
         requests = _Connection(offered.copy(), readable=False)
     except (OSError, ValueError):
         raise OSError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED), address) from None
-    own, other = _pipe()
-    with requests, other:
+    reader, writer = os.pipe()
+    back_reader, back_writer = os.pipe()
+    own = TwoWayConnection(reader, back_writer)
+    with requests, TwoWayConnection(back_reader, writer):
+        # The listener holds these, or a client that exits before `accept` would take its messages along.
+        other = _OfferedConnection(offered.offer_beside(back_reader), offered.offer_beside(writer))
         requests.send(other)  # a short write is atomic, so clients need no lock
     return own
 

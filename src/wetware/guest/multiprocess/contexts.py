@@ -18,7 +18,7 @@ __all__ = ["OfferedDescriptor", "offer", "patch_contexts", "patch_locks"]
 
 
 class OfferedDescriptor:
-    """A pipe's descriptor that the host keeps until a process takes it, or this process ends."""
+    """A pipe's descriptor that the host keeps until a process takes it, or its holder ends."""
 
     def __init__(self, key: str) -> None:
         self.key = key
@@ -30,6 +30,17 @@ class OfferedDescriptor:
     def copy(self) -> int:
         """Open the descriptor, and leave it on offer."""
         return open_descriptor_by_command(f"copy {self.key}", os.O_RDWR | os.O_APPEND)
+
+    def offer_beside(self, descriptor: int) -> OfferedDescriptor:
+        """Offer another descriptor, for as long as the holder of this one runs."""
+        holder = int(self.key.partition(" ")[0], 16)
+        try:
+            number = int(run_command(descriptor, "offer", holder))
+        except OSError as error:
+            if error.errno != errno.EINVAL:
+                raise
+            return offer(descriptor)  # a node of 0.3.0 has resumed this interpreter
+        return OfferedDescriptor(f"{holder:x} {number:x}")
 
 
 def offer(descriptor: int) -> OfferedDescriptor:

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.posix.descriptions import Description
+    from wetware.wasm.posix.process import SandboxProcess
 
 __all__ = [
     "control",
@@ -268,7 +269,17 @@ def send(caller: Caller, descriptor: Descriptor, command: str, numbers: list[int
                 return 0
             case ["offer"]:
                 return state.process.files.add(shared.retain(), FIRST_SPARE_DESCRIPTOR)
+            case "offer", int(pid):
+                with state.sandbox.lock:  # nothing would close a descriptor that is added after its exit
+                    return _python_process(state, pid).files.add(shared.retain(), FIRST_SPARE_DESCRIPTOR)
     raise FileError(abi.EINVAL)
+
+
+def _python_process(state: PythonState, pid: int) -> SandboxProcess:
+    """Return a Python process of this sandbox. Another program's spare descriptors are not offers."""
+    if (found := state.sandbox.find(pid)) is None or found.python is None:
+        raise FileError(abi.EBADF)
+    return found
 
 
 def receive(caller: Caller, command: str, numbers: list[int]) -> Descriptor:
@@ -284,8 +295,7 @@ def receive(caller: Caller, command: str, numbers: list[int]) -> Descriptor:
                 state.process.files.close(number)
             return descriptor
         case "take" | "copy", int(pid), int(number) if number >= FIRST_SPARE_DESCRIPTOR:
-            if (owner := state.sandbox.find(pid)) is None or owner.python is None:
-                raise FileError(abi.EBADF)
+            owner = _python_process(state, pid)
             descriptor = descriptor_of(caller, owner.files.get(number))
             if command == "take":
                 owner.files.close(number)
