@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from session_parts import steps_of
 from spawn_paths import MARKER, PATHS, spawn_paths
 from tenant_cluster import SLEEPER
 
@@ -130,7 +129,7 @@ async def samples(world, path, seen):
         return lambda plan: text in repr((seen, plan.get("stdin")))
 
     def step_cpu(plan):
-        return plan["limits"].cpu == 7 if stored else steps_of(world.python).meter.limits.cpu == 7
+        return plan["limits"].cpu == 7 if stored else world.step_limits.cpu == 7
 
     return {
         "args": (["word"], has("args", "word")),

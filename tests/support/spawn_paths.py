@@ -15,6 +15,7 @@ import os
 from unittest import mock
 
 from cluster_of_nodes import TIMEOUT_SECONDS
+from session_parts import steps_of
 from tenant_cluster import SLEEPER, TenantCluster
 
 from wetware.cli.app import run_command_line
@@ -160,15 +161,15 @@ async def _start(world, node, options):
         async with node.interpreter(**world.base) as python:
             return (await python.save()).cid
 
-    async with node.interpreter(start=await world.once(node, save), **options) as world.python:
-        pass
+    async with node.interpreter(start=await world.once(node, save), **options) as python:
+        world.step_limits = steps_of(python).meter.limits
 
 
 async def _keep(world, node, options):
     async with node.interpreter(keep=world.name, **world.base):
         pass
-    async with node.interpreter(keep=world.name, **options) as world.python:
-        pass
+    async with node.interpreter(keep=world.name, **options) as python:
+        world.step_limits = steps_of(python).meter.limits
 
 
 async def command_line(world, options):
