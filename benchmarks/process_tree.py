@@ -10,8 +10,10 @@ from sizes import TINY
 
 
 def children(pid):
-    found = []
-    for listing in Path(f"/proc/{pid}/task").glob("*/children"):
+    found, listings = [], []
+    with contextlib.suppress(OSError):  # the process has just ended
+        listings = list(Path(f"/proc/{pid}/task").glob("*/children"))
+    for listing in listings:
         with contextlib.suppress(OSError):  # the thread has just ended
             found += map(int, listing.read_text().split())
     return found
