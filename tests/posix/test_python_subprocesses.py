@@ -140,6 +140,25 @@ with Listener() as listener:
 
 
 @pytest.mark.slow
+async def test_closed_listener_ends_the_connections_that_it_has_not_accepted(session):
+    source = """
+from multiprocessing.connection import Client, Listener
+ended = 0
+for _ in range(600):  # their pipes would exceed the limit on open files
+    with Listener() as listener:
+        client = Client(listener.address)
+    with client:
+        if client.poll():
+            try:
+                client.recv()
+            except EOFError:
+                ended += 1
+ended
+"""
+    assert await value_of(session, source) == 600
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("pool", ["multiprocessing.Pool", "concurrent.futures.ProcessPoolExecutor"])
 @pytest.mark.parametrize("processes", [0, 2])
 async def test_pools_have_processes_only_with_the_option(node, pool, processes):

@@ -6,12 +6,13 @@ and sends one end through that pipe.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import tempfile
 from multiprocessing import connection, reduction, util
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.guest.multiprocess.contexts import OfferedDescriptor, offer
 
@@ -82,8 +83,10 @@ class _Listener:
 
     def close(self) -> None:
         self._unlink()
-        self._requests.close()
-        os.close(self._offer.detach())
+        with self._requests, contextlib.suppress(EOFError, OSError):
+            os.close(self._offer.detach())
+            while self._requests.poll():  # this process holds their pipes, and their clients would wait
+                cast("TwoWayConnection", self._requests.recv()).close()
 
 
 def _listen(address: object, family: str, backlog: int = 1) -> object:

@@ -4,7 +4,8 @@ Invariants:
 
 1. A child gets a session's input only as `wasi2/snippet_input.py` has it, and never the requests.
 2. A snippet's reply travels in the root's output. Children wait while it is written (`holds_output`).
-3. A descriptor on its way to another process is in the sender's table, which limits and finally closes it.
+3. A descriptor on its way to another process is in the table of the sender or the receiver, which limits and
+   finally closes it.
 """
 
 from __future__ import annotations
