@@ -20,7 +20,10 @@ from wetware.agents.session import Session
 from wetware.base import plain_data
 from wetware.blocking import run_on_background_node
 from wetware.capnp.client import hook_of
+from wetware.errors import LimitError
+from wetware.sandbox import call_places
 from wetware.sandbox.call_places import WAITER, BlockedThread, CallPlace
+from wetware.sandbox.interpreter import Interpreter
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn import host_objects
 
@@ -29,6 +32,7 @@ pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 CAP = 120
 PATIENT = {"deadline": CAP}
 PLACES = "caller", "thread", "node"
+START_QUERY = "import asyncio\ntask = asyncio.ensure_future(query())\nawait started()"
 USER = contextvars.ContextVar("user", default="nobody")
 
 
@@ -287,14 +291,63 @@ async def test_ended_sandbox_returns_after_the_clean_up_of_a_call_that_was_not_a
 
     started, cancelled, release = asyncio.Event(), asyncio.Event(), asyncio.Event()
     async with AsyncSandbox(capabilities={"query": query, "started": started.wait}) as box:
-        source = "import asyncio\ntask = asyncio.ensure_future(query())\nawait started()"
-        assert (await box.run(source)).ok
+        assert (await box.run(START_QUERY)).ok
         ending = asyncio.create_task(getattr(box, end)())
         await cancelled.wait()
         finished_early, _ = await asyncio.wait([ending], timeout=1)
         release.set()
         await ending
     assert not finished_early
+
+
+@pytest.mark.slow
+async def test_sandbox_whose_last_save_fails_still_waits_for_the_clean_up(monkeypatch):
+    async def query():
+        started.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.2)
+            cleaned.append(True)
+
+    async def close_and_fail(python):
+        await close(python)
+        raise LimitError("the store is full")
+
+    started, cleaned, close = asyncio.Event(), [], Interpreter.close
+    box = AsyncSandbox(capabilities={"query": query, "started": started.wait})
+    assert (await box.run(START_QUERY)).ok
+    monkeypatch.setattr(Interpreter, "close", close_and_fail)
+    with pytest.raises(LimitError):
+        await box.close()
+    assert cleaned
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("on_nodes_loop", [False, True])
+@pytest.mark.parametrize("first", ["owner", "function"])
+async def test_closing_never_waits_for_a_function_that_closes_too(monkeypatch, node, on_nodes_loop, first):
+    async def query():
+        started.set()
+        try:
+            await proceed.wait()
+        finally:
+            try:
+                await box.close()
+            finally:
+                returned.set()
+
+    monkeypatch.setattr(call_places, "CLEANUP_SECONDS", 2 * CAP)
+    started, proceed, returned = asyncio.Event(), asyncio.Event(), asyncio.Event()
+    functions = {"query": query, "started": started.wait}
+    box = AsyncSandbox(capabilities=functions, cluster=node if on_nodes_loop else None)
+    assert (await box.run(START_QUERY)).ok
+    if first == "function":
+        proceed.set()
+        await asyncio.wait_for(returned.wait(), CAP)
+    _, pending = await asyncio.wait([asyncio.create_task(box.close())], timeout=CAP)
+    assert not pending
+    assert returned.is_set()
 
 
 @ISOLATED_TOO

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from contextlib import nullcontext, suppress
+from contextlib import AsyncExitStack, nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, Never, Self, TypeVar, Unpack, cast
 
@@ -165,11 +165,13 @@ class _Core:
         await uninterrupted(self._close(delete=delete))
 
     async def _close(self, *, delete: bool) -> None:
-        async with self._lock:
+        # The stack is left after the lock, which a host function needs if its clean-up closes too.
+        async with AsyncExitStack() as last, self._lock:
             backend, self.backend, self._is_closed = self.backend, None, True
             try:
                 await self._close_forwards()
                 if backend is not None:
+                    last.push_async_callback(backend.finish_calls)
                     await backend.close(delete=delete)
             finally:
                 self._cancel_exit()

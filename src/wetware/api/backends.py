@@ -80,6 +80,9 @@ class Backend(Protocol):
 
     async def close(self, *, delete: bool) -> None: ...
 
+    async def finish_calls(self) -> None:
+        """Wait for the clean-up of the host functions that `close` has cancelled."""
+
 
 class SessionBackend:
     """An interpreter that restarts itself, on the node that `find_node` returns."""
@@ -217,6 +220,8 @@ class SessionBackend:
             await self._python.close()
             if self._is_named and self._lost_state:
                 _log.warning("a sandbox was closed with an unreported loss: %s", notice_of(self._lost_state))
+
+    async def finish_calls(self) -> None:
         await self._python._finish_calls()  # noqa: SLF001 - not public
 
 
@@ -268,6 +273,9 @@ class KeptBackend:
 
     def refuse_own_function(self) -> None:
         """Do nothing: it has no functions of this program."""
+
+    async def finish_calls(self) -> None:
+        """Do nothing, for the same reason."""
 
     async def _renew(self) -> None:
         while True:

@@ -60,6 +60,8 @@ WAITER: Final[ContextVar[BlockedThread | asyncio.AbstractEventLoop | None]] = Co
     "waiter", default=None
 )
 """The thread or the other event loop for which the current task works, if any."""
+_OWN_CALLS: Final[ContextVar[object]] = ContextVar("own_calls", default=None)
+"""In a host function, the set of unfinished calls to which it belongs."""
 
 
 class CallPlace:
@@ -114,6 +116,8 @@ class CallPlace:
 
     async def finish(self) -> None:
         """Wait for the clean-up of the async functions that the end of the process has cancelled."""
+        if _OWN_CALLS.get() is self._unfinished:  # a function that ends its session would wait for itself
+            return
         if self._call_in == "caller" and self._unfinished:
             await asyncio.wait(self._unfinished, timeout=CLEANUP_SECONDS)
 
@@ -147,6 +151,7 @@ class _Step:
         waiter: BlockedThread | asyncio.AbstractEventLoop | None,
     ) -> None:
         context.run(WAITER.set, None)  # a run that a function starts has its own caller
+        context.run(_OWN_CALLS.set, unfinished)
         self._place = place
         self.context, self.waiter, self.call_in = context, waiter, call_in
         self._blocked = waiter if call_in == "caller" and isinstance(waiter, BlockedThread) else None
