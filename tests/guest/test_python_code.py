@@ -54,7 +54,7 @@ async def test_cached_modules_behave_like_freshly_compiled_ones(compiled):
                 "print(parts.deep.inner().__code__.co_filename)\n"
                 "parts.deep.fail()\n"
             ),
-            "parts/__init__.py": "",
+            "parts/__init__.py": "# an empty module would get its code from the extras\n",
             "parts/deep.py": "def fail():\n    raise KeyError('é')\n\ndef inner():\n    return lambda: 1\n",
         }
     )
