@@ -4,6 +4,7 @@ import asyncio
 import errno
 import math
 import os
+import re
 import secrets
 from types import SimpleNamespace
 
@@ -46,6 +47,7 @@ from wetware.wasm.python import added_modules, data_package
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 REMEMBER = "numbers = (n for n in range(99)); next(numbers)"  # it cannot be pickled
+INSTALLED = r"Successfully installed shapes-1\.0( wetware-compression-\S+)?\n"  # the extra `data` adds that
 BOTH = f"{USE}; next(numbers)"
 THROWING = "_throwing.cpython-314-wasm32-wasi.so"
 LONG = {"step_limits": {"deadline": 900}}
@@ -137,7 +139,7 @@ async def test_cell_imports_what_its_earlier_line_has_installed(node, line, opti
         result = await session.run(cell, values={"given": "tea"}, on_output=streamed.append)
         assert (result.value, result.stderr) == (1, "")
         assert result.stdout.startswith("tea\n")
-        assert result.stdout.endswith("Successfully installed shapes-1.0\n42\n")
+        assert re.search(rf"{INSTALLED}42\n\Z", result.stdout)
         assert "".join(streamed) == result.stdout
         assert {"first", "second"} <= result.files.keys()
 
@@ -240,7 +242,8 @@ async def test_kept_sandbox_streams_both_parts_and_wakes_elsewhere_without_the_i
         streamed = []
         cell = f"%pip install shapes\nprint('ab', end=''); __import__('time').sleep(0.3)\n{BOTH}"
         result = await box.run(cell, timeout=900, on_output=lambda _stream, part: streamed.append(part))
-        assert (result.value, result.stdout[-16:], box.notice) == (1, "shapes-1.0\nab42\n", ""), result.stderr
+        assert (result.value, box.notice) == (1, ""), result.stderr
+        assert re.search(rf"{INSTALLED}ab42\n\Z", result.stdout)
         assert b"".join(streamed) == result.stdout_bytes
         await box.pause()
         next(index.glob("shapes-*")).unlink()
