@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from compile_bombs import loops_over_many_variables
-from waiting import block_until
+from waiting import block_until, can_read
 from ww_process import NOTE, START, environment
 
 from wetware.bench.measuring import children
@@ -363,7 +363,7 @@ def seen_on_a_terminal(*arguments, **env):
     seen = b""
     deadline = time.monotonic() + CAP
     while time.monotonic() < deadline:
-        readable, _, _ = select.select([controller], [], [], 1)
+        readable = can_read(controller, 1)
         try:
             if readable and not (piece := os.read(controller, 4096)):
                 break

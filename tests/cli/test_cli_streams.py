@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import select
 import subprocess
 import sys
 import time
@@ -12,7 +11,7 @@ from pathlib import Path
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from node_fleet import START, WAIT_SECONDS, JsonLinesProcess, environment, finish
-from waiting import block_until
+from waiting import block_until, can_read, can_write
 
 from wetware.wasm.streams.inputs import InheritedInput
 
@@ -58,7 +57,7 @@ def first_line_after_slow_input(env, words, first, second, *, close_first=True):
         os.set_blocking(reader.fileno(), False)
         writer.write(first)
         with started(env, words, stdin=reader) as process:
-            block_until(lambda: not select.select([reader], [], [], 0)[0])
+            block_until(lambda: not can_read(reader))
             time.sleep(PAUSE_SECONDS)
             writer.write(second)
             if close_first:
@@ -88,7 +87,7 @@ def test_non_blocking_output_arrives_whole(tmp_path, name, unbuffered):
     with pipe() as (reader, writer):
         os.set_blocking(writer.fileno(), False)
         with started(environment(tmp_path, PYTHONUNBUFFERED=unbuffered), ["-c", source], **{name: writer}):
-            block_until(lambda: not select.select([], [writer], [], 0)[1])
+            block_until(lambda: not can_write(writer))
             time.sleep(PAUSE_SECONDS)
             writer.close()
             expected = f"{list(range(50_000))} {' '.join(map(str, range(20_000)))}"

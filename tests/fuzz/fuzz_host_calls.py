@@ -129,7 +129,9 @@ def ask(child, round_):
     """Run a round in a child, and return its answer. Raises `ChildProcessError` if there is none."""
     pickle.dump(round_, child.stdin)
     child.stdin.flush()
-    if not select.select([child.stdout], [], [], HANG_SECONDS)[0]:
+    poller = select.poll()  # `select.select` refuses descriptors above 1023
+    poller.register(child.stdout, select.POLLIN)
+    if not poller.poll(1000 * HANG_SECONDS):
         raise ChildProcessError(f"the node hangs: no answer for {HANG_SECONDS} s")
     if not (line := child.stdout.readline()):
         raise ChildProcessError(f"the node crashed with the status {child.wait()}")

@@ -1,13 +1,12 @@
 """A lease lasts as long as it says, and ends early only if its node is known to have exited."""
 
 import asyncio
-import select
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 from store_nodes import Nodes
 from store_world import simulated
-from waiting import until
+from waiting import can_read, until
 
 from wetware import connect
 from wetware.cluster.net.dialer import RefusedError
@@ -194,7 +193,7 @@ async def test_unread_last_heartbeat_does_not_clear_the_suspicion_of_a_lost_node
     udp.read()
     sent = entry.membership.core.member_list.version
     before = sent(entry.me)
-    await until(lambda: sent(entry.me) > before and select.select([udp._sock], [], [], 0)[0])
+    await until(lambda: sent(entry.me) > before and can_read(udp._sock))
     home.membership.connection_lost(entry.me)
     udp.read()
     assert entry.me in detector.suspects

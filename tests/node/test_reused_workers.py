@@ -12,7 +12,7 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from node_guests import CAP, EMPTY, SLEEPING, exiting
 from tenant_cluster import TENANT, tenant_cluster
-from waiting import until
+from waiting import can_read, until
 
 from wetware import Node, exported
 from wetware.process.reasons import Exited, Killed
@@ -401,7 +401,7 @@ async def test_run_skips_workers_whose_death_is_not_yet_reported(node, used, mon
     )
     for worker in (*workers._idle, *(each.worker for each in idle_of(node))):
         worker.signal(signal.SIGKILL)
-        select.select([worker.connection], [], [])
+        assert can_read(worker.connection, 60)
     async with asyncio.timeout(30):  # in a dead worker, the run would wait for the dropped report
         assert await run_empty(node) == Exited(0)
     assert used[0] != used[1]

@@ -4,7 +4,6 @@ import asyncio
 import os
 import pty
 import re
-import select
 import signal
 import socket
 import subprocess
@@ -13,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from node_guests import FLOODING, READING, SLEEPING, environment, guest, responsive, saying, settled
-from waiting import until
+from waiting import can_read, until
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.node import Limits
@@ -186,7 +185,7 @@ def test_slowly_read_terminal_receives_all_output():
         assert program.reported() == "blocked"
         received = bytearray()
         while len(received) < 5000 * 201:  # a terminal turns each line break into two characters
-            assert select.select([master], [], [], 30)[0]
+            assert can_read(master, 30)
             received += os.read(master, 700)
         assert program.end()[1] == "0\n"
     os.close(master)

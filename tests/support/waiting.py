@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import inspect
+import select
 import time
 
 WAIT_SECONDS = 60.0
@@ -65,3 +66,20 @@ class _Wait:
         pause = min(max(_MIN_PAUSE_SECONDS, min(waited / 20, 0.02), cost), _MAX_PAUSE_SECONDS)
         self._resumed = now + pause
         return pause
+
+
+def can_read(file, seconds=0):
+    """Wait until a file or descriptor can be read, and return whether it can."""
+    return _has_event(file, select.POLLIN, seconds)
+
+
+def can_write(file):
+    """Return whether a file or descriptor can be written now."""
+    return _has_event(file, select.POLLOUT, 0)
+
+
+def _has_event(file, event, seconds):
+    # `select.select` refuses descriptors above 1023, which a process has after thousands of tests.
+    poller = select.poll()
+    poller.register(file, event)
+    return bool(poller.poll(1000 * seconds))
