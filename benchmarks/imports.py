@@ -3,6 +3,7 @@
     python benchmarks/imports.py [snippets] [programs] [--json FILE] [--quick]
 
 All figures are CPU time. The packages are downloaded from PyPI on first use, which is not measured.
+Run it without the extra `data`: that has these packages' bytecode, so no first run would compile them.
 """
 
 import asyncio
