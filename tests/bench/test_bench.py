@@ -87,6 +87,7 @@ async def test_guests_produce_the_same_output_as_the_python_program(guest):
 
 
 def test_benchmark_reports_a_missing_toolchain_for_each_compiled_language(monkeypatch, tmp_path):
+    monkeypatch.delenv("WW_NATIVE_PYTHON", raising=False)  # it would not be found either
     for name in ("find_go", "find_zig"):
         monkeypatch.setattr(f"wetware.bench.languages.{name}", lambda: None)
     monkeypatch.setattr("wetware.bench.languages.shutil.which", lambda *_: None)
