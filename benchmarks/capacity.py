@@ -25,7 +25,7 @@ from process_tree import wait_for_compilation
 from report import Report, options
 from run_code import PACKAGE, WW
 from sizes import sized
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 
 COMPUTE = f"""
 import time

@@ -15,7 +15,7 @@ CALLING_GUEST = "for n in range(count): await adder.add(n, 1)"
 OFFERING_GUEST = """
 import asyncio
 from wetware.guest import connect
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 
 class Adder:
     def add(self, a: int, b: int):

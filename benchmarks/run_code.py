@@ -33,7 +33,7 @@ WW = "from wetware.cli.main import main; main()"
 UNCONFINED = """
 import asyncio, os, sys
 from subprocess import PIPE
-from wetware.base.linux import pidfd_open
+from wetware.base.system.linux import pidfd_open
 from wetware.tokens.session import TokenSession
 
 if sys.version_info < (3, 12):  # the default of later versions, which needs no thread for each child

@@ -123,7 +123,7 @@ MODULES = (
     "serving/connection.py",
     "serving/core/response.py",
     "serving/core/dispatcher.py",
-    "base/request_records.py",
+    "base/guest_protocol/request_records.py",
     "serving/worker.py",
 )
 

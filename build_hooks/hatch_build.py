@@ -87,7 +87,7 @@ class CustomBuildHook(BuildHookInterface[Any]):
             self._add_compiled(Path(self._scratch.name), build_data)
 
     def _add_commit(self, scratch: Path, included: dict[str, str]) -> None:
-        build_info = runpy.run_path(str(SOURCES / "wetware" / "base" / "build_info.py"))
+        build_info = runpy.run_path(str(SOURCES / "wetware" / "base" / "distribution" / "build_info.py"))
         if commit := build_info["find_commit"](SOURCES / "wetware"):
             file = scratch / build_info["COMMIT_FILE"]
             file.write_text(f"{commit}\n", encoding="ascii")

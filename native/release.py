@@ -30,7 +30,7 @@ from wetware.errors import LocalError
 
 ROOT = NATIVE.parent
 TAG = f"v{__version__}"
-PREBUILT = Path("src", "wetware", "base", "prebuilt.py")
+PREBUILT = Path("src", "wetware", "base", "distribution", "prebuilt.py")
 IMAGES = ("wetware", "wetware-sandbox")
 REHEARSAL = """
 import wetware
@@ -90,7 +90,7 @@ def engine(_release: Release) -> None:
 
 
 def prebuilt_module(release: Release) -> str:
-    """Return `base/prebuilt.py` with the address, and with the extras' wheels in the release's folder."""
+    """Return `prebuilt.py` with the address, and with the extras' wheels in the release's folder."""
     wheels: dict[str, dict[str, tuple[int, str]]] = {}
     for path in release.files():
         if group := re.match(r"wetware_([a-z]+).*\.whl$", path.name):

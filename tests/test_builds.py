@@ -15,8 +15,8 @@ import pytest
 from helper_modules import install_for_helpers
 
 import wetware
-from wetware.base.build_info import find_commit
-from wetware.base.extras import ALL_EXTRAS
+from wetware.base.distribution.build_info import find_commit
+from wetware.base.distribution.extras import ALL_EXTRAS
 from wetware.cli.checks import run_check
 from wetware.cli.doctor import Health
 from wetware.cluster.keys.key_file import load_or_create_key

@@ -17,7 +17,7 @@ from builder.wheel_file import file_stem, write_wheel
 from release_projects import projects_to_publish
 
 import wetware
-from wetware.base.package_extras import EXTRAS
+from wetware.base.distribution.package_extras import EXTRAS
 from wetware.errors import LocalError
 from wetware.kv.etcd.member import import_etcd_libraries
 from wetware.packages.fetch import how_to_install

@@ -49,8 +49,8 @@ from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 from wetware.serving.settings import Serve
 from wetware.spawn.actors import Actor, process_of
-from wetware.spawn.exports import Exports, Proxy, Stream
-from wetware.spawn.host_objects import call_number, exported, idempotency_key
+from wetware.spawn.calls.exports import Exports, Proxy, Stream
+from wetware.spawn.calls.host_objects import call_number, exported, idempotency_key
 from wetware.spawn.spec import SpawnSpec
 from wetware.spawn.usage import Usage
 from wetware.work.functions import Functions

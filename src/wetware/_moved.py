@@ -35,7 +35,7 @@ MOVED_MODULES: Final = {
     "cluster.keyfile": "cluster.keys.key_file",
     "cluster.runtime_directory": "cluster.net.runtime_directory",
     "host.cluster": "cluster_node",
-    "sandbox.host_objects": "spawn.host_objects",
+    "sandbox.host_objects": "spawn.calls.host_objects",
     "sandbox.saved": "sandbox.snapshots.saved",
     "sandbox.session_store": "sandbox.snapshots.session_store",
     "services.client": "cluster_client",

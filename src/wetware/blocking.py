@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cas
 
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.sandbox.call_places import WAITER, BlockedThread
-from wetware.spawn.host_objects import is_blocking_handle
+from wetware.spawn.calls.host_objects import is_blocking_handle
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine

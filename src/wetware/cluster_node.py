@@ -26,7 +26,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware.base.private_paths import keep_private
+from wetware.base.system.private_paths import keep_private
 from wetware.base.versions import describe_outdated
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS

@@ -14,9 +14,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, Unpack, cast
 
 from wetware.base.eager_tasks import exempt_own_tasks
-from wetware.base.private_paths import keep_private, mark_private
 from wetware.base.records import record
 from wetware.base.renamed import renamed_keywords
+from wetware.base.system.private_paths import keep_private, mark_private
 from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers

@@ -14,7 +14,7 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT, tenant_cluster
 from tiny_wheels import make_wheel
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.cluster.core.policy import AccountLimits, Grant, Policy
 from wetware.errors import LocalError
 from wetware.packages import fetch as pip_runner

@@ -8,7 +8,8 @@ from unittest.mock import AsyncMock, MagicMock
 import pytest
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware.base import plain_data, steps
+from wetware.base import steps
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import Event
 from wetware.sandbox.run import files_as_bytes

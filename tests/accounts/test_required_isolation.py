@@ -7,7 +7,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 from waiting import until
 
-from wetware.base.plain_data import encode
+from wetware.base.values.plain_data import encode
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LocalError, RemoteError

@@ -16,7 +16,7 @@ from unittest.mock import MagicMock
 from blob_files import write_files
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp import drained, to_dict
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError

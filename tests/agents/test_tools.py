@@ -17,7 +17,7 @@ from session_parts import steps_of
 from wetware import Node
 from wetware.agents import tools as tools_module
 from wetware.agents.tools import Tools
-from wetware.base.plain_values import pack_image
+from wetware.base.values.plain_values import pack_image
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

@@ -1,6 +1,6 @@
 """The list of the calls that a failed step has made."""
 
-from wetware.base.call_log import CallLog
+from wetware.base.guest_protocol.call_log import CallLog
 
 
 def test_report_is_bounded_whatever_the_arguments():

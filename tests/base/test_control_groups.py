@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from wetware.base import cpus
-from wetware.base.control_groups import cpu_quotas
+from wetware.base.system import cpus
+from wetware.base.system.control_groups import cpu_quotas
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from wetware.base import linux
+from wetware.base.system import linux
 
 
 def test_sealed_memory_file_cannot_grow(monkeypatch):

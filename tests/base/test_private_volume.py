@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from wetware.base.private_directory import private_directory
-from wetware.base.secret_files import read_private, write_private
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.secret_files import read_private, write_private
 from wetware.errors import LocalError
 
 

@@ -2,7 +2,8 @@
 
 import pytest
 
-from wetware.base import plain_data, snippet_request
+from wetware.base.guest_protocol import snippet_request
+from wetware.base.values import plain_data
 
 TOKEN = "0123456789abcdef" * 2
 USUAL = snippet_request.default_fields()

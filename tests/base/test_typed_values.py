@@ -20,14 +20,14 @@ import typed_samples as samples
 from typed_samples import Colour, Line, Order
 
 from wetware import TypedValueError
-from wetware.base import plain_data
-from wetware.base.declared_fields import declared_for
-from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values import budget
 from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
 from wetware.base.typed_values.stand_ins import EnumMember, Row
-from wetware.spawn.received_values import as_declared, received, receiving
+from wetware.base.values import plain_data
+from wetware.base.values.declared_fields import declared_for
+from wetware.base.values.plain_values import to_sendable
+from wetware.spawn.calls.received_values import as_declared, received, receiving
 
 
 def sent(value, hint=object):

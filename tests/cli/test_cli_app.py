@@ -16,7 +16,7 @@ from ww_process import START, environment
 
 from wetware import __version__
 from wetware.admin.command_error import CommandError
-from wetware.base.build_info import current_commit, describe_build
+from wetware.base.distribution.build_info import current_commit, describe_build
 from wetware.cli import app as app_module
 from wetware.cli.app import COMMANDS, run_command_line
 from wetware.cli.exit_codes import MEANINGS, ExitCode, markdown_table

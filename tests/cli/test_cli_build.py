@@ -9,7 +9,7 @@ from tiny_wheels import make_wheel
 
 from guests import build as guests
 from wetware.admin.command_error import CommandError
-from wetware.base import compilers
+from wetware.base.system import compilers
 from wetware.cli.build import find_source
 from wetware.toolchains import compilers as toolchains
 from wetware.toolchains.compilers import compile_c, compile_go

@@ -13,9 +13,9 @@ import data_package as packing
 import pytest
 import release
 
-from wetware.base import prebuilt
-from wetware.base.extras import ALL_EXTRAS, extra_command
-from wetware.base.package_extras import extra_advice
+from wetware.base.distribution import prebuilt
+from wetware.base.distribution.extras import ALL_EXTRAS, extra_command
+from wetware.base.distribution.package_extras import extra_advice
 from wetware.cli import prebuilt_extras
 from wetware.cli.app import run_command_line
 from wetware.cli.checks import Finding, run_check

@@ -16,7 +16,7 @@ from node_fleet import Fleet, finish
 from port_servers import SCRIPTED
 
 from wetware import connect
-from wetware.base.private_paths import keep_private
+from wetware.base.system.private_paths import keep_private
 from wetware.cli.gateway.sandbox_copy import copy as copy_files
 from wetware.cluster.keys.key_file import ephemeral_key, load_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory

@@ -15,7 +15,7 @@ from node_fleet import HELLO
 from ww_process import START, environment
 
 from wetware.admin.nodes import NodeRow, matches_conditions, parse_condition
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 

@@ -19,7 +19,7 @@ from wetware import Cluster, Node, connect, leash
 from wetware.admin.fleet import Fleet
 from wetware.admin.http_server import HttpServer
 from wetware.admin.nodes import NodeRow
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.client import hook_of
 from wetware.cli.approve import cluster_approval_source
 from wetware.cli.ui import WebUi

@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 from ww_process import START, environment
 
-from wetware.base.locks import is_locked, lock
-from wetware.base.private_directory import UnsafeDirectoryError, private_directory
-from wetware.base.process_group import process_group
-from wetware.base.secret_files import write_private
+from wetware.base.system.locks import is_locked, lock
+from wetware.base.system.private_directory import UnsafeDirectoryError, private_directory
+from wetware.base.system.process_group import process_group
+from wetware.base.system.secret_files import write_private
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 

@@ -29,7 +29,7 @@ from waiting import block_until, until
 from wetware import AsyncSandbox, Node, exported
 from wetware.admin.fleet import Fleet
 from wetware.admin.health import ClusterHealth
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, with_version
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
 from wetware.errors import WetwareError

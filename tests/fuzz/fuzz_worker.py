@@ -25,7 +25,7 @@ import process_trees
 
 import wetware
 from wetware import Dir, Limits, Node
-from wetware.base import request_records as records
+from wetware.base.guest_protocol import request_records as records
 from wetware.process.reasons import Exited
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.memory.dirty_pages import OwnedFile

@@ -20,7 +20,7 @@ import wasmtime
 from mutations import EDGE_NUMBERS, mutate_bytes, mutate_json, mutate_sections, mutate_text, split_sections
 from wasmtime.component import Component
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.component.linkage import check_component
 from wetware.wasm.component.reader import read_component

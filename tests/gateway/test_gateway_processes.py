@@ -251,7 +251,7 @@ async def test_queued_run_waits_for_the_store_and_a_further_connection_gets_504(
 @pytest.mark.parametrize(("cpus", "gibibytes", "count"), [(1, 8, 1), (64, 192, 32), (64, 6, 3), (8, 1, 1)])
 def test_automatic_count_follows_the_cpus_and_the_memory(monkeypatch, cpus, gibibytes, count):
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(cpus))
-    monkeypatch.setattr("wetware.base.cpus._quota", lambda: 64)
+    monkeypatch.setattr("wetware.base.system.cpus._quota", lambda: 64)
     monkeypatch.setattr(node_memory, "default_node_memory_limit", lambda: gibibytes << 30)
     assert plan.automatic_process_count() == count
 

@@ -7,7 +7,7 @@ from importlib import metadata
 import pytest
 
 from wetware import Node
-from wetware.base.private_directory import cache_root
+from wetware.base.system.private_directory import cache_root
 from wetware.process.reasons import Exited
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.loading.cid import Cid

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.base.plain_values import to_plain
+from wetware.base.values.plain_values import to_plain
 
 np = pytest.importorskip("numpy")
 

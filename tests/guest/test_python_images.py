@@ -4,7 +4,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir, Node
-from wetware.base.private_directory import cache_root
+from wetware.base.system.private_directory import cache_root
 from wetware.process.reasons import Exited
 from wetware.wasm.component.index_spaces import IndexSpaces
 from wetware.wasm.python import runner

@@ -6,8 +6,8 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
-from wetware.base.job_protocol import FAIL_EXIT_CODE, JOB_INFO_VARIABLE
-from wetware.base.snippet_request import JOB_VARIABLE
+from wetware.base.guest_protocol.job_protocol import FAIL_EXIT_CODE, JOB_INFO_VARIABLE
+from wetware.base.guest_protocol.snippet_request import JOB_VARIABLE
 from wetware.process.reasons import Exited
 
 pytestmark = PYTHON_GUESTS

@@ -7,10 +7,10 @@ from unittest.mock import Mock
 import pytest
 
 from wetware import Limits, Node, leash
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.host.direct_calls import DirectCalls
-from wetware.spawn.host_objects import MAX_CONCURRENT_CALLS, exported
-from wetware.spawn.typed import bind
+from wetware.spawn.calls.host_objects import MAX_CONCURRENT_CALLS, exported
+from wetware.spawn.calls.typed import bind
 
 GRANTS = {
     "function": exported,

@@ -13,16 +13,17 @@ from isolated_node import ON_BOTH_NODES
 from session_parts import steps_of
 
 from wetware import Cluster, Membrane, Node, connect, leash
-from wetware.base import plain_data, plain_steps, steps
-from wetware.base.plain_steps import decoding, encoding
+from wetware.base import steps
 from wetware.base.steps import finish, in_steps
+from wetware.base.values import plain_data, plain_steps
+from wetware.base.values.plain_steps import decoding, encoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.host.direct_calls import DirectCalls
 from wetware.sandbox import session_streams, step_meter, step_runner
 from wetware.sandbox.replies import encode_inputs, encode_request
-from wetware.spawn import host_objects
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls import host_objects
+from wetware.spawn.calls.host_objects import exported
 
 
 @dataclass

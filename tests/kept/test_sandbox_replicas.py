@@ -10,7 +10,7 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT, TenantCluster, tenant_cluster
 from waiting import until
 
-from wetware.base.linux import fill_holes, memfd_create
+from wetware.base.system.linux import fill_holes, memfd_create
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, RemoteError
 from wetware.kv import named_blobs

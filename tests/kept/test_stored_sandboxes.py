@@ -12,7 +12,7 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from tenant_cluster import TENANT
 from waiting import until
 
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kept.node.index import SandboxIndex
 from wetware.kept.node.ledger import Address, Record

@@ -8,7 +8,7 @@ import re
 import pytest
 
 from wetware import Channel, Node, leash, schema
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import WetwareError
 from wetware.leashes.effects import EFFECTS, Effect, class_names, interface_of

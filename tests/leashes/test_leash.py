@@ -74,7 +74,7 @@ def test_invalid_rules_are_rejected_at_creation():
 
 async def call(client, method, *args, **named):
     """Make a call, and return what a program would get: the result, or the error's type and text."""
-    from wetware.base import plain_data
+    from wetware.base.values import plain_data
 
     arguments = plain_data.encode([args, named])
     answer = await client._as(HostObject).call(method=method, arguments=arguments)

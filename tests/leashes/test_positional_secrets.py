@@ -1,7 +1,7 @@
 """A leash hides a secret argument whether it is passed by name or by position."""
 
 from wetware import leash
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.schema.host_object_capnp import HostObject
 
 

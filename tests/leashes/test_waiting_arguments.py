@@ -4,7 +4,7 @@ import asyncio
 import sys
 
 from wetware import leash
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.schema.host_object_capnp import HostObject
 
 

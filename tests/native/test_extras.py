@@ -14,7 +14,7 @@ from builder.recipe import read_recipes
 from builder.system import BuildError
 from tiny_wheels import make_wheel
 
-from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.base.distribution.package_extras import COMPRESSION, EXTRAS
 from wetware.packages import fetch
 from wetware.packages.build import build
 from wetware.packages.findings import Finding, Kind

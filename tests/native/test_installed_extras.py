@@ -7,7 +7,7 @@ import lzma
 import pytest
 
 import wetware
-from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.base.distribution.package_extras import COMPRESSION, EXTRAS
 from wetware.wasm.python import data_package
 
 pytestmark = pytest.mark.nightly

@@ -30,7 +30,7 @@ from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.host.direct_start import start_directly
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.exports import LocalExports
+from wetware.spawn.calls.exports import LocalExports
 from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
 from wetware.wasm.component.linkage import check_component, check_import_types
 from wetware.wasm.component.reader import read_component

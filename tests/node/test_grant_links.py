@@ -10,9 +10,9 @@ import pytest
 from click.testing import CliRunner
 
 from wetware import Dir, Node
-from wetware.base import private_paths
-from wetware.base.linux import memfd_create
-from wetware.base.process_group import process_group
+from wetware.base.system import private_paths
+from wetware.base.system.linux import memfd_create
+from wetware.base.system.process_group import process_group
 from wetware.cli.options import read_environment_file
 from wetware.cli.run import run
 from wetware.cli.work.job import _save_files

@@ -12,7 +12,7 @@ from session_parts import steps_of
 from waiting import until
 
 from wetware import Node
-from wetware.base.linux import pidfd_open
+from wetware.base.system.linux import pidfd_open
 from wetware.wasm.isolation import dedicated_workers
 from wetware.wasm.isolation.recipes import Engines
 from wetware.wasm.isolation.workers import SPARE_WORKERS

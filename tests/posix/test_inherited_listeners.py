@@ -134,7 +134,7 @@ child.terminate(), child.join()
 
 async def test_only_a_bound_socket_of_the_process_itself_is_passed_on(node):
     source = """
-from wetware.base.process_calls import PASSED_PORT, Operation
+from wetware.base.guest_protocol.process_calls import PASSED_PORT, Operation
 from wetware.guest import host
 def passing(**options):
     return error_of(lambda: subprocess.run(["python", "-V"], **options))
@@ -151,7 +151,7 @@ errors + [error_of(host.control_process, Operation.JOIN_PORT, 5)]"""
 
 async def test_ports_on_their_way_to_a_child_are_limited_and_released(node):
     source = """
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.guest import host
 from wetware.guest.processes.listeners import pass_listener
 server, address = listener()

@@ -12,7 +12,7 @@ pytestmark = PYTHON_GUESTS
 
 CALLS = r"""
 import contextlib, os, random, socket, sys
-from wetware.base.process_calls import PASSED_PORT, Operation
+from wetware.base.guest_protocol.process_calls import PASSED_PORT, Operation
 from wetware.guest import host
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 pick = random.Random(sys.argv[1]).choice

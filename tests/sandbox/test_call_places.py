@@ -17,7 +17,7 @@ import wetware
 from wetware import AsyncSandbox, Node, exported, leash
 from wetware.agents.async_session import AsyncSession
 from wetware.agents.session import Session
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.blocking import run_on_background_node
 from wetware.capnp.client import hook_of
 from wetware.errors import LimitError
@@ -25,7 +25,7 @@ from wetware.sandbox import call_places
 from wetware.sandbox.call_places import WAITER, BlockedThread, CallPlace
 from wetware.sandbox.interpreter import Interpreter
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn import host_objects
+from wetware.spawn.calls import host_objects
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

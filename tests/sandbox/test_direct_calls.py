@@ -14,7 +14,7 @@ from wetware.host import direct_calls
 from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_OPEN_CALLS, DirectCalls
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 from wetware.wasm.scheduling.loop_thread import LoopThread
 
 pytestmark = OTHER_MODE_NIGHTLY

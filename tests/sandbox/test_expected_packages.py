@@ -7,8 +7,8 @@ import pytest
 from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
-from wetware.base.package_extras import EXTRAS
-from wetware.base.unavailable_packages import ALTERNATIVES
+from wetware.base.distribution.package_extras import EXTRAS
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError
 from wetware.wasm.python import data_package
 

@@ -7,7 +7,7 @@ import stat
 import pytest
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.sandbox.snapshots.file_packs import pack_files, unpack_files
 from wetware.wasm.files.saved_files import CHUNK_BYTES, ROOT, SavedFiles, SavedNode
 from wetware.wasm.memory.dirty_pages import OwnedFile

@@ -16,7 +16,7 @@ from isolation_modes import DEFAULT_MODE_ONLY, OTHER_MODE_NIGHTLY
 from shared_files import sandbox_process
 
 from wetware import Dir, Node
-from wetware.base.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
+from wetware.base.system.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
 from wetware.wasm.files import delayed_closes, host_locks
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.unsafe.engine import parse_text_format

@@ -14,8 +14,8 @@ from tiny_wheels import make_wheel
 from waiting import until
 
 from wetware import Limits, Node
-from wetware.base.job_protocol import JOB_INFO_VARIABLE
-from wetware.base.snippet_request import JOB_VARIABLE
+from wetware.base.guest_protocol.job_protocol import JOB_INFO_VARIABLE
+from wetware.base.guest_protocol.snippet_request import JOB_VARIABLE
 from wetware.errors import LocalError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade

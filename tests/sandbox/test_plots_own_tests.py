@@ -13,7 +13,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 from test_packages_own_tests import RESULTS_PLUGIN, is_expected
 
 from wetware import Dir, Limits
-from wetware.base.package_extras import EXTRAS
+from wetware.base.distribution.package_extras import EXTRAS
 from wetware.wasm.python import data_package
 
 pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]

@@ -6,7 +6,7 @@ import random
 import pytest
 from isolation_modes import OTHER_MODE_NIGHTLY
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.sandbox.snapshots.shared_pages import MIN_SHARED_FILE_BYTES, SharedPages
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory.memory_image import PageRun

@@ -16,7 +16,7 @@ from typed_samples import CLASSES, Order, describe
 from wetware import AsyncSandbox, Channel, LocalError, RemoteError, TypedValueError, leash
 from wetware.agents.answers import format_value
 from wetware.agents.async_session import AsyncSession, run_single_step
-from wetware.base.plain_values import HAS_NOTED_DECIMAL
+from wetware.base.values.plain_values import HAS_NOTED_DECIMAL
 from wetware.cli.work.job import JobDetails
 from wetware.cli.work.options import source_options, source_spec
 from wetware.testing.functions import run_function

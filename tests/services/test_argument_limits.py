@@ -9,9 +9,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from wetware.base import plain_data
+from wetware.base.guest_protocol.request_records import BODY_CHUNK
 from wetware.base.quota import Quota
-from wetware.base.request_records import BODY_CHUNK
+from wetware.base.values import plain_data
 from wetware.capnp.client import hook_of
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import LimitError, LocalError, RemoteError
@@ -32,7 +32,7 @@ from wetware.services.pubsub import capabilities as pubsub
 from wetware.services.pubsub.capabilities import PubSub
 from wetware.services.pubsub.packed_messages import unpack_messages
 from wetware.serving import websocket
-from wetware.spawn import host_objects
+from wetware.spawn.calls import host_objects
 
 
 async def test_nested_namespaces_cannot_outgrow_a_name():

@@ -3,7 +3,7 @@
 import pytest
 
 from wetware import Node, Tcp, exported
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.errors import WetwareError
 from wetware.kv.client import Store
 from wetware.kv.server import StoreService

@@ -11,7 +11,7 @@ import pytest
 from authority import Authority
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 
-from wetware.base.tls_protocol import HEADER, REQUEST, Frame, frame
+from wetware.base.guest_protocol.tls_protocol import HEADER, REQUEST, Frame, frame
 from wetware.services.tcp import tls_requests, tls_settings
 from wetware.services.tcp.tls_relay import TlsRelay
 from wetware.services.tcp.tls_requests import MAX_ANNOUNCEMENTS, TlsRequests

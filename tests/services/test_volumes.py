@@ -9,7 +9,7 @@ from isolated_node import BOTH_WAYS
 from memory_cluster import SLEEP
 
 from wetware import Node, RemoteNode, connect
-from wetware.base.private_directory import cache_root
+from wetware.base.system.private_directory import cache_root
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.errors import LimitError, LocalError, RemoteError

@@ -3,7 +3,7 @@
 import pytest
 from scripted_connection import ScriptedConnection
 
-from wetware.base.request_records import CLIENT_HALF_CLOSED, LENGTH_FORMAT, WINDOW_UPDATE
+from wetware.base.guest_protocol.request_records import CLIENT_HALF_CLOSED, LENGTH_FORMAT, WINDOW_UPDATE
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
 from wetware.serving.core.request_head import MAX_HEADER_BYTES
 

@@ -9,7 +9,7 @@ import pytest
 from scripted_connection import ScriptedConnection
 
 from wetware import Node, Serve
-from wetware.base.request_records import RESPONSE_HEADER, WEBSOCKET_ACCEPT
+from wetware.base.guest_protocol.request_records import RESPONSE_HEADER, WEBSOCKET_ACCEPT
 from wetware.serving import buffers
 from wetware.serving.connection import HttpConnection
 from wetware.wasm.memory import node_memory

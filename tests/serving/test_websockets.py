@@ -5,7 +5,7 @@ from scripted_connection import ScriptedConnection
 from wsproto.connection import Connection, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, Pong, TextMessage
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     BODY_CHUNK,
     LENGTH_FORMAT,
     RESPONSE_HEADER,

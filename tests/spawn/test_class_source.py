@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from wetware import LocalError
-from wetware.spawn.class_source import files_for_classes
+from wetware.spawn.sent_source.class_source import files_for_classes
 
 
 @pytest.fixture

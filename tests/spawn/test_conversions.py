@@ -22,13 +22,13 @@ from typing_extensions import TypedDict
 
 from wetware.agents.tool_signatures import ToolSignature
 from wetware.agents.tools import Tools
-from wetware.base.plain_data import decode, encode_converted
-from wetware.base.plain_steps import encode_or_copy
 from wetware.base.steps import finish
+from wetware.base.values.plain_data import decode, encode_converted
+from wetware.base.values.plain_steps import encode_or_copy
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallPlace
-from wetware.spawn.host_objects import _reading, called_by, exported
-from wetware.spawn.typed import convert_value
+from wetware.spawn.calls.host_objects import _reading, called_by, exported
+from wetware.spawn.calls.typed import convert_value
 
 pydantic = pytest.importorskip("pydantic")
 ID = UUID(int=7)
@@ -372,7 +372,7 @@ async def test_constraints_of_parameters_are_enforced(options):
     ("start", "message"), [("", "greater than 0"), ("sys.modules['pydantic'] = None", "are not enforced")]
 )
 def test_constraint_is_not_ignored_in_a_program_that_has_not_imported_pydantic(start, message):
-    program = f"""import sys, typing, annotated_types, wetware.spawn.typed as typed; {start}
+    program = f"""import sys, typing, annotated_types, wetware.spawn.calls.typed as typed; {start}
 typed.convert_value(0, typing.Annotated[int, annotated_types.Gt(0)], "n")"""
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert message in done.stderr

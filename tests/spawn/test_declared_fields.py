@@ -19,10 +19,10 @@ import pytest
 from typing_extensions import TypeAliasType, TypedDict
 
 from wetware.agents.tools import Tools
-from wetware.base.plain_data import decode, encode
 from wetware.base.typed_values.calls import encode_typed_call
 from wetware.base.typed_values.envelope import opened
-from wetware.spawn.host_objects import exported
+from wetware.base.values.plain_data import decode, encode
+from wetware.spawn.calls.host_objects import exported
 
 if TYPE_CHECKING:
     import collections as containers

@@ -11,7 +11,7 @@ from wetware import Serve
 from wetware.capnp.client import hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
-from wetware.spawn.host_objects import as_capability, exported
+from wetware.spawn.calls.host_objects import as_capability, exported
 from wetware.spawn.spec import capability_of
 
 PROGRAM = """

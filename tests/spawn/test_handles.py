@@ -18,15 +18,15 @@ from waiting import until
 
 import wetware
 from wetware import Channel, ClosedError, LocalError, Proxy, RemoteError, Stream, exported, leash
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError, UnimplementedError
 from wetware.schema.cluster_capnp import Signer
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn import host_objects
-from wetware.spawn.call_errors import builtin_error
-from wetware.spawn.exports import encode_call
-from wetware.spawn.handles import MAX_HANDLES, Conventions
+from wetware.spawn.calls import host_objects
+from wetware.spawn.calls.call_errors import builtin_error
+from wetware.spawn.calls.exports import encode_call
+from wetware.spawn.calls.handles import MAX_HANDLES, Conventions
 
 Callback = Callable[..., Awaitable[object]]
 BOTH = pytest.mark.parametrize("typed", [None, True])

@@ -15,7 +15,7 @@ import pytest
 from wetware import exported, leash
 from wetware.agents.options import describe_methods
 from wetware.errors import LocalError
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.host_objects import as_capability
 from wetware.spawn.wire import offered_capability
 
 ROW = {"name": "ada", "password": "CANARY"}

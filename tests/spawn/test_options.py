@@ -12,7 +12,7 @@ from tenant_cluster import SLEEPER
 
 from wetware import Node, Usage
 from wetware.agents.options import SessionSpec
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.client.remote import RemoteProcess, RemoteSpawnSpec
 from wetware.errors import WetwareError
 from wetware.guest.session import ChildSpec

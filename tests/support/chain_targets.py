@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from tenant_cluster import SLEEPER
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.client import hook_of
 from wetware.schema.blobs_capnp import Blobs
 from wetware.schema.capstore_capnp import VersionedStore
@@ -24,7 +24,7 @@ from wetware.schema.pubsub_capnp import Router, Topic
 from wetware.schema.store_capnp import Store
 from wetware.schema.tcp_capnp import Dialer
 from wetware.services.channels.server import new_channel
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.host_objects import as_capability
 
 PLACES = "ab"
 JOB = "await getattr(held, item[0])(*item[1])"

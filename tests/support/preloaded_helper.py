@@ -7,7 +7,7 @@ import sys
 
 import fork_requests
 
-from wetware.base.linux import die_with_parent
+from wetware.base.system.linux import die_with_parent
 
 FORK_SERVER = "wetware.wasm.isolation.fork_server:main"
 MODULES = {

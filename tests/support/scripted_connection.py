@@ -6,7 +6,12 @@ talk.answer(b"hello")
 assert talk.heard.endswith(b"hello")
 """
 
-from wetware.base.request_records import LAST_BODY_CHUNK, RESPONSE, RESPONSE_HEADER, RESPONSE_START
+from wetware.base.guest_protocol.request_records import (
+    LAST_BODY_CHUNK,
+    RESPONSE,
+    RESPONSE_HEADER,
+    RESPONSE_START,
+)
 from wetware.serving.connection import HttpConnection
 from wetware.serving.settings import Serve
 

@@ -11,7 +11,7 @@ from tiny_wheels import make_wheel
 from waiting import until
 
 from wetware import Cluster, Node, Policy, connect
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory

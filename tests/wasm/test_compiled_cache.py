@@ -13,14 +13,14 @@ import pytest
 import wasmtime
 
 import wetware
-from wetware.base import private_directory as directory_file
-from wetware.base.private_directory import (
+from wetware.base.system import private_directory as directory_file
+from wetware.base.system.private_directory import (
     UnsafeDirectoryError,
     cache_root,
     directory_secret,
     private_directory,
 )
-from wetware.base.private_paths import check_grantable, keep_private
+from wetware.base.system.private_paths import check_grantable, keep_private
 from wetware.errors import LocalError
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key

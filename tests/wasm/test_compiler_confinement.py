@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from wetware.base.scratch import scratch_file
+from wetware.base.system.scratch import scratch_file
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.files.file_nodes import SavedFile
 from wetware.wasm.isolation.confinement import missing_isolation_layers

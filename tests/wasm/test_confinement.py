@@ -18,7 +18,7 @@ from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 ATTEMPTS = """
 import fcntl, json, mmap, os, socket, sys
 from types import SimpleNamespace
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import Directory
@@ -165,7 +165,7 @@ def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
 
 ALIASED = """
 import mmap, os
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.unsafe.memory import make_code_read_only
 
 os.write(file := memfd_create("callbacks"), b"a" * mmap.PAGESIZE)

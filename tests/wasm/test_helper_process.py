@@ -16,7 +16,7 @@ from helper_modules import install_for_helpers
 from tiny_wheels import make_wheel
 
 from wetware import Dir, Node
-from wetware.base.linux import pidfd_open
+from wetware.base.system.linux import pidfd_open
 from wetware.packages.declared import read_dependencies
 from wetware.packages.fetch import fetch
 from wetware.wasm.helper_process import start_helper

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory.memory_image import MAX_MAPPED_RUNS, MemoryImage, PageRun, visible_page_runs
 

@@ -137,8 +137,8 @@ def test_pools_hold_all_runs_that_the_gate_admits_on_64_cores():
     source = """if True:
         import os
         os.sched_getaffinity = lambda _: range(64)
-        import wetware.base.cpus
-        wetware.base.cpus._quota = lambda: 64
+        import wetware.base.system.cpus
+        wetware.base.system.cpus._quota = lambda: 64
         from wetware.wasm.scheduling.concurrency import CONCURRENT_RUNS
         from wetware.wasm.memory import image_memory, memories, stacks
         pools = image_memory.MAX_POOLED_MEMORIES, memories.MAX_POOLED_MEMORIES // 2, stacks.MAX_POOLED_STACKS

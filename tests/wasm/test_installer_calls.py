@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.host.isolated_subprocesses import _InstallerCalls
 from wetware.sandbox.installer import Installer
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.host_objects import as_capability
 from wetware.wasm.isolation.sandbox_messages import ToNode
 from wetware.wasm.isolation.sandbox_server import SandboxServer
 from wetware.wasm.limits import Limits

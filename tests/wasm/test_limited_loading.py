@@ -13,7 +13,7 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 
 from wetware import Node
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.errors import LimitError
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.isolation import code as worker_code

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from wetware.base import host_paths
+from wetware.base.system import host_paths
 from wetware.errors import LimitError
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
 from wetware.wasm.python import bundle

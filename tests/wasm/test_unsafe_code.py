@@ -25,7 +25,7 @@ PLAIN_CTYPES = {
 }
 """The names in `ctypes` with which a module can make a system call, but cannot use an address."""
 CTYPES_USERS = {
-    **dict.fromkeys(("base/linux.py", "cli/checks.py", "host/heap.py"), PLAIN_CTYPES),
+    **dict.fromkeys(("base/system/linux.py", "cli/checks.py", "host/heap.py"), PLAIN_CTYPES),
     **dict.fromkeys(("wasm/files/confined_paths.py", "wasm/files/kernel_stat.py"), PLAIN_CTYPES),
     "wasm/linux_capabilities.py": PLAIN_CTYPES | {"PyDLL"},
     # These two take the address of the host's own data, for the kernel and for a comparison.

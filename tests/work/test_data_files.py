@@ -6,7 +6,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Cluster, Node
-from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands

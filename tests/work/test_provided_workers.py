@@ -12,9 +12,9 @@ from tenant_cluster import TenantCluster
 from waiting import until
 
 import wetware
-from wetware.base import plain_data
 from wetware.base.steps import finish
 from wetware.base.typed_values.calls import encode_typed_call
+from wetware.base.values import plain_data
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
 from wetware.cli.stop import stop as stop_command
 from wetware.client.routing import STOP_WAIT_SECONDS

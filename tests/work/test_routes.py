@@ -18,7 +18,7 @@ from tenant_cluster import TenantCluster
 
 from wetware.admin.http_server import Request
 from wetware.admin.traefik import TraefikProvider, TraefikSettings
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.net.addresses import Address
 from wetware.errors import LocalError, WetwareError

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.work.core.functions import Function, FunctionOutcome

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.work.core.functions import RUNTIME_VERSION, Function, PendingWaitsReport
 from wetware.work.core.records import (

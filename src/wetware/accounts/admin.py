@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.accounts.purges import record_purge, remove_blobs
-from wetware.base.plain_steps import decoding
+from wetware.base.values.plain_steps import decoding
 from wetware.base.versions import OutdatedNodesError, Version
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix

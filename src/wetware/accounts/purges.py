@@ -23,7 +23,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, WetwareError
 from wetware.kv.core.transaction import Space

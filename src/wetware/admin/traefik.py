@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final, Self
 
 from wetware.admin.http_server import Request, Response
 from wetware.admin.nodes import PEER_ID_PREFIX
-from wetware.base.secret_files import read_private
+from wetware.base.system.secret_files import read_private
 from wetware.errors import LocalError, WetwareError
 from wetware.kv.internal_records import InternalRecords
 from wetware.serving.core.request_head import ROUTE_CHECK_PATH, ROUTE_CHECK_STATUS, ROUTE_HEADER

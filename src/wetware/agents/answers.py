@@ -15,7 +15,7 @@ from itertools import islice
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.snippet_request import MAX_VALUE_BYTES
+from wetware.base.guest_protocol.snippet_request import MAX_VALUE_BYTES
 from wetware.base.units import format_size
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.result import replaced

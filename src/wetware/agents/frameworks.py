@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -1,6 +1,6 @@
 """Refuses what a tool hides from the model: injected arguments, and the hidden fields of records.
 
-A capability needs no such check, because `spawn/typed.py` builds its records. A tool may build its own.
+A capability needs no such check, because `spawn/calls/typed.py` builds its records. A tool may build its own.
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ import dataclasses
 import inspect
 from typing import TYPE_CHECKING
 
-from wetware.base.declared_fields import is_root_model
+from wetware.base.values.declared_fields import is_root_model
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.base.declared_fields import Declared
+    from wetware.base.values.declared_fields import Declared
 
 __all__ = ["check_fields", "unexpected_keywords"]
 

@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
-from wetware.base.installation import ANY_PACKAGE
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES
+from wetware.base.guest_protocol.installation import ANY_PACKAGE
 from wetware.base.limit_table import non_default, resolve
-from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.base.units import format_duration, format_size
 from wetware.capnp.runtime import Server
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.interpreter import InterpreterSpec
 from wetware.sandbox.run import RunSpec, with_default_limits
-from wetware.spawn.host_objects import exported, exported_method_names
+from wetware.spawn.calls.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.wasi.setup import Directory

@@ -9,7 +9,7 @@ import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
 from wetware.agents.hidden_arguments import check_fields
-from wetware.base.declared_fields import (
+from wetware.base.values.declared_fields import (
     conversion_of,
     declared_as,
     declared_for,
@@ -17,8 +17,8 @@ from wetware.base.declared_fields import (
     mentions,
     written_hints,
 )
-from wetware.spawn.decorated import open_signature
-from wetware.spawn.typed import (
+from wetware.spawn.calls.decorated import open_signature
+from wetware.spawn.calls.typed import (
     ConstraintError,
     annotated_function,
     convert_value,

@@ -5,7 +5,7 @@ Invariants:
 1. A tool runs where `call_in` says (`sandbox/call_places.py`), in a copy of the context of the step's caller.
    An async tool is cancelled with its call.
 2. The model learns of wrong arguments, and of the errors that are meant for it. Others are only logged
-   (`spawn/host_objects.py`).
+   (`spawn/calls/host_objects.py`).
 3. A function is called before its arguments are judged, because it may accept more than it declares.
    Only pydantic's constraints and hidden arguments (`hidden_arguments.py`) are checked first.
 4. The images in the arguments of all running calls have at most `MAX_IMAGE_PIXELS` pixels.
@@ -32,18 +32,18 @@ from wetware.agents.tool_signatures import (
     is_langchain_tool,
     is_plain_langchain_tool,
 )
-from wetware.base import plain_data
-from wetware.base.call_log import CallLog
-from wetware.base.plain_values import pack_image, to_sendable, unpack_images
+from wetware.base.guest_protocol.call_log import CallLog
+from wetware.base.values import plain_data
+from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
-from wetware.spawn.host_objects import REPORTED_ERRORS, run_in_context
-from wetware.spawn.typed import check_not_fixed
+from wetware.spawn.calls.host_objects import REPORTED_ERRORS, run_in_context
+from wetware.spawn.calls.typed import check_not_fixed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 
-    from wetware.base.declared_fields import Declared
+    from wetware.base.values.declared_fields import Declared
 
 __all__ = ["Tools"]
 
@@ -100,7 +100,7 @@ def _read_source(path: str) -> str:
 
 
 def _conversion_sources() -> list[str]:
-    return [_read_source("base/declared_fields.py"), _read_source("base/plain_values.py")]
+    return [_read_source("base/values/declared_fields.py"), _read_source("base/values/plain_values.py")]
 
 
 class Tools:

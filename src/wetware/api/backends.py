@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from wetware.agents.async_session import StepInput
     from wetware.agents.options import SessionSpec
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.typed_values.envelope import Typed
     from wetware.client.remote import RemoteNode
     from wetware.cluster_client import ClusterClient

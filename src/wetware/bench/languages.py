@@ -22,8 +22,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from wetware.base.compilers import find_go, find_zig
-from wetware.base.installing import install_command
+from wetware.base.distribution.installing import install_command
+from wetware.base.system.compilers import find_go, find_zig
 from wetware.errors import LocalError
 
 __all__ = ["LANGUAGES", "PROGRAMS", "Language", "Program", "build", "guests_are_current", "native_python"]

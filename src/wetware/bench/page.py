@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Final
 
-from wetware.base.installing import install_command
+from wetware.base.distribution.installing import install_command
 from wetware.bench.figures import render_svg
 from wetware.bench.measuring import busy_machine_warning
 from wetware.bench.results import Cell, Section, Table, format_cell

@@ -174,8 +174,8 @@ def _print_version(ctx: click.Context, _option: click.Parameter, wanted: bool) -
     """Print the version, the commit, and whether wetware's modules are compiled to native code."""
     if not wanted or ctx.resilient_parsing:
         return
-    from wetware.base.build_info import current_commit, describe_build
-    from wetware.base.extension_modules import is_compiled
+    from wetware.base.distribution.build_info import current_commit, describe_build
+    from wetware.base.distribution.extension_modules import is_compiled
 
     click.echo(f"ww {describe_build(__version__, current_commit())}{' (compiled)' if is_compiled() else ''}")
     ctx.exit()

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Literal
 import click
 
 from wetware.admin.command_error import CommandError
-from wetware.base.private_paths import scratch_folder
+from wetware.base.system.private_paths import scratch_folder
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.exit_codes import ExitCode

@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
 from wetware import __version__
-from wetware.base.build_info import current_commit, describe_build
-from wetware.base.extras import ALL_EXTRAS, extra_command, is_prebuilt, is_satisfied
+from wetware.base.distribution.build_info import current_commit, describe_build
+from wetware.base.distribution.extras import ALL_EXTRAS, extra_command, is_prebuilt, is_satisfied
 from wetware.cli.cluster.checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.errors import WetwareError
 
@@ -101,7 +101,7 @@ def _check_extra(name: str) -> Outcome:
 
 
 def _check_compiled_modules() -> Outcome:
-    from wetware.base.extension_modules import is_compiled
+    from wetware.base.distribution.extension_modules import is_compiled
 
     if is_compiled():
         return "ok", "the performance-critical modules are compiled", ""
@@ -193,7 +193,7 @@ def _check_cache_disk_space() -> Outcome:
 
 
 def _check_keys() -> Outcome:
-    from wetware.base.private_directory import private_directory
+    from wetware.base.system.private_directory import private_directory
     from wetware.cluster.keys.key_file import load_key
     from wetware.cluster.keys.key_paths import cluster_key_path, data_path, load_ring
 

@@ -57,7 +57,7 @@ LISTEN_ADDRESS_TYPE: Final = _AddressParamType(default_port=0)
 
 def _keep_key_private(ctx: click.Context, _: click.Parameter, path: Path | None) -> Path | None:
     if path is not None:
-        from wetware.base.private_paths import keep_private
+        from wetware.base.system.private_paths import keep_private
 
         ctx.with_resource(keep_private({"cluster key (--cluster-key)": path}))
     return path

@@ -54,7 +54,7 @@ def _condensed(findings: Sequence[Finding]) -> list[Finding]:
 
     The checks that could not be made for the same reason share a line too.
     """
-    from wetware.base.extras import ALL_EXTRAS, extra_command, is_prebuilt
+    from wetware.base.distribution.extras import ALL_EXTRAS, extra_command, is_prebuilt
     from wetware.cli.checks import Finding
 
     missing = {each.what for each in findings if each.state == "missing"}

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Literal
 import click
 
 from wetware.admin.command_error import CommandError
-from wetware.base import prebuilt
-from wetware.base.extras import ALL_EXTRAS, extra_command
+from wetware.base.distribution import prebuilt
+from wetware.base.distribution.extras import ALL_EXTRAS, extra_command
 from wetware.cli.app import json_option
 from wetware.cli.results import Block, Text
 

@@ -6,7 +6,7 @@ import sys
 from typing import TYPE_CHECKING
 
 from wetware.admin.command_error import CommandError
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.vat import local
 from wetware.cli.exit_codes import ExitCode

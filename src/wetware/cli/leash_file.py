@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from wetware.admin.command_error import CommandError
-from wetware.base.host_paths import open_host_path
+from wetware.base.system.host_paths import open_host_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

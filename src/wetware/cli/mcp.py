@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 from wetware.cli.leash_file import (
     apply_leash_file,
     leash_option,

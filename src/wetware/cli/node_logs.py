@@ -56,7 +56,7 @@ class NodeLog:
         Raises:
             LocalError: the directory cannot be created, or other users can access it.
         """
-        from wetware.base.private_directory import private_directory
+        from wetware.base.system.private_directory import private_directory
 
         directory = private_directory(log_directory(), variable="WW_DATA", readable=False)
         self.path = directory / f"{peer}.log"

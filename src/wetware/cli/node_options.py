@@ -125,7 +125,7 @@ class NodeOptions:
         self, data: Path | None, private: Mapping[str, Path | None], default_policy: Policy | None = None
     ) -> Iterator[NodeSetup]:
         """Check the options, and lock the data directory. No program gets the `private` files meanwhile."""
-        from wetware.base.private_paths import check_grantable, keep_private
+        from wetware.base.system.private_paths import check_grantable, keep_private
         from wetware.cli.policy_file import PolicyFile
         from wetware.cluster_node import Cluster
         from wetware.node import Node

@@ -162,7 +162,7 @@ def read_environment_file(path: str) -> dict[str, str]:
     Raises:
         ValueError: the file cannot be read, or a line is malformed.
     """
-    from wetware.base.host_paths import open_host_path
+    from wetware.base.system.host_paths import open_host_path
     from wetware.base.text import NotTextError, decode_text
     from wetware.errors import LocalError
 

@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. A node trusts an extra's machine code. So a wheel is opened only if it has the hash in `base/prebuilt.py`,
-   wherever it comes from.
+1. A node trusts an extra's machine code. So a wheel is opened only if it has the hash in
+   `base/distribution/prebuilt.py`, wherever it comes from.
 2. An extra becomes visible by one rename, so that an interrupted installation leaves no part of it in use.
 3. It gets no package metadata, because `uv sync` removes every package that its lock file does not list.
 """
@@ -25,8 +25,8 @@ from urllib.request import urlopen
 
 import certifi
 
-from wetware.base import prebuilt
-from wetware.base.locks import lock
+from wetware.base.distribution import prebuilt
+from wetware.base.system.locks import lock
 from wetware.base.units import format_size
 from wetware.cli.progress import Progress
 from wetware.cli.render import note

@@ -49,7 +49,7 @@ class _OutputFile(click.File):
         param: click.Parameter | None,
         ctx: click.Context | None,
     ) -> IO[str]:
-        from wetware.base.host_paths import open_host_path
+        from wetware.base.system.host_paths import open_host_path
         from wetware.errors import LocalError
 
         if not isinstance(value, str) or value == "-" or ctx is None:

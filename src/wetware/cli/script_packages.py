@@ -73,7 +73,7 @@ def _script_source(program: Path | bytes) -> bytes | None:
     """Return the source of a program that is a single Python file, or None for any other program."""
     if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
         return None
-    from wetware.base.host_paths import open_host_path
+    from wetware.base.system.host_paths import open_host_path
     from wetware.base.text import strip_bom
     from wetware.errors import LocalError
 

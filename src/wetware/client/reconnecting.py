@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.process.call_stacks import ProcessStack
     from wetware.process.reasons import ExitReason
-    from wetware.spawn.exports import Proxy
+    from wetware.spawn.calls.exports import Proxy
 
 __all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
 

@@ -36,7 +36,7 @@ from wetware.services.capstore.shared_names import (
     is_shared,
     worker_prefix,
 )
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:

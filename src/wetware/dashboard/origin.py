@@ -14,7 +14,7 @@ import socket
 from typing import TYPE_CHECKING, Final
 
 from wetware.admin.http_server import HttpServer
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError

@@ -20,8 +20,8 @@ from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.spawn.actors import IN_ACTOR
-from wetware.spawn.host_objects import EXIT_HANDLERS, exported
-from wetware.spawn.typed import bind
+from wetware.spawn.calls.host_objects import EXIT_HANDLERS, exported
+from wetware.spawn.calls.typed import bind
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Generator

@@ -15,7 +15,7 @@ import json
 import sys
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping

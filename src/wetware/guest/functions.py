@@ -35,19 +35,19 @@ from collections.abc import Coroutine
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
 
-from wetware.base import plain_data
-from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
 from wetware.base.units import parse_duration
+from wetware.base.values import plain_data
+from wetware.base.values.plain_values import to_sendable
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
 from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
 from wetware.guest.session import uses_host
-from wetware.spawn.received_values import received
+from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Mapping, Sequence

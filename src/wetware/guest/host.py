@@ -9,12 +9,10 @@ import errno
 import json
 import operator
 import os
-import sys
 from typing import TYPE_CHECKING, Final, TypedDict
 
+from wetware.base.in_guest import IS_GUEST
 from wetware.errors import LocalError
-
-_IN_SANDBOX: Final = sys.platform == "wasi"
 
 
 class OutsideSandboxError(LocalError):
@@ -23,7 +21,7 @@ class OutsideSandboxError(LocalError):
 
 def require_sandbox() -> None:
     """Raise `OutsideSandboxError` unless this program is a guest."""
-    if not _IN_SANDBOX:
+    if not IS_GUEST:
         raise OutsideSandboxError(
             "this call of `wetware.guest` works only inside a sandbox: "
             "run the program with `ww run`, or test it with `wetware.testing`"
@@ -90,7 +88,7 @@ if TYPE_CHECKING:
 
     _host = _Host()
     _threads = _Threads()
-elif not _IN_SANDBOX:
+elif not IS_GUEST:
     _host = _threads = _MissingHost()
 else:
     from wit_world.imports import host as _host
@@ -435,7 +433,7 @@ def spawn_hint() -> str:
 
 
 def control_process(operation: int, first: int = 0, second: int = 0, /) -> int:
-    """Perform an operation of `base/process_calls.py`, and return its result. Raises `OSError`."""
+    """Perform an operation of `guest_protocol/process_calls.py`, and return its result. Raises `OSError`."""
     return _check_errno(_host.control_process(int(operation), _signed(first, 64), _signed(second, 64)))
 
 

@@ -3,8 +3,8 @@
     await granted("shop").email("ada@site.test", subject="Hello")
     await host.capability("price")("tea", count=2)
 
-They encode calls and read replies as in a host (`spawn/exports.py`). Here, a call by name and without handles
-needs no RPC connection if the host accepts it directly (`direct_calls.py`).
+They encode calls and read replies as in a host (`spawn/calls/exports.py`). Here, a call by name and without
+handles needs no RPC connection if the host accepts it directly (`direct_calls.py`).
 """
 
 from __future__ import annotations
@@ -15,25 +15,25 @@ import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.base import plain_data
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.typed_values.calls import explained
 from wetware.base.typed_values.envelope import is_envelope, opened
+from wetware.base.values import plain_data
 from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
 from wetware.schema.host_object_capnp import GuestCalls
-from wetware.spawn.call_errors import builtin_error, not_an_object
-from wetware.spawn.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
-from wetware.spawn.handles import Conventions
-from wetware.spawn.proxy_method import method_of
-from wetware.spawn.received_values import received
+from wetware.spawn.calls.call_errors import builtin_error, not_an_object
+from wetware.spawn.calls.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
+from wetware.spawn.calls.handles import Conventions
+from wetware.spawn.calls.proxy_method import method_of
+from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
-    from wetware.base.call_log import CallLog
+    from wetware.base.guest_protocol.call_log import CallLog
     from wetware.capnp.client import Client
 
 __all__ = ["CALL_CODES", "CALL_LOGS", "GrantedObject", "ObjectClient", "report_idleness"]

@@ -7,8 +7,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn
 
-from wetware.base import plain_data
-from wetware.base.job_protocol import (
+from wetware.base.guest_protocol.job_protocol import (
     FAIL_EXIT_CODE,
     FAIL_LINE,
     JOB_INFO_VARIABLE,
@@ -16,6 +15,7 @@ from wetware.base.job_protocol import (
     RETRY_LINE,
 )
 from wetware.base.units import parse_duration
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.guest import threads, unstarted
 from wetware.guest.host import require_sandbox

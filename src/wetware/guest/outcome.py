@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from wetware.base import plain_data
-from wetware.base.snippet_request import MAX_TRACEBACK_LENGTH
+from wetware.base.guest_protocol.snippet_request import MAX_TRACEBACK_LENGTH
+from wetware.base.values import plain_data
 
 __all__ = ["MAX_REPR_LENGTH", "error_fields", "is_unchanged_as_plain_data", "plain_repr", "safe_repr"]
 

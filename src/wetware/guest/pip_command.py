@@ -25,7 +25,8 @@ from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.installation import (
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES
+from wetware.base.guest_protocol.installation import (
     ANY_VERSION,
     INSTALLER_NAME,
     REFUSED_PACKAGES,
@@ -34,7 +35,6 @@ from wetware.base.installation import (
     has_version_bound,
     real_pip_folder,
 )
-from wetware.base.unavailable_packages import ALTERNATIVES
 from wetware.errors import LocalError, WetwareError
 from wetware.guest import host
 from wetware.guest.requirements import marker_holds, version_matches
@@ -44,7 +44,7 @@ from wetware.guest.runner.site_packages import SITE_PACKAGES, use_site_packages
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable, Iterator
 
-    from wetware.base.installation import Delivery, FindingRecord
+    from wetware.base.guest_protocol.installation import Delivery, FindingRecord
 
 __all__ = [
     "RUN_PIP_SOURCE",

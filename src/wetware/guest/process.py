@@ -10,7 +10,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.schema.process_capnp import ExitReason
 from wetware.schema.process_capnp import Process as ProcessClient
-from wetware.spawn.handles import BUILDERS
+from wetware.spawn.calls.handles import BUILDERS
 from wetware.spawn.process import Output, ProcessHandle
 
 if TYPE_CHECKING:

@@ -29,14 +29,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.base.installation import (
+from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.distribution.unavailable_packages import DISPENSABLE
+from wetware.base.guest_protocol.installation import (
     SHIPPED_WHEELS,
     SNIPPET_VARIABLE,
     WASI_PLATFORM_TAGS,
     is_emscripten_wheel,
 )
-from wetware.base.package_extras import COMPRESSION
-from wetware.base.unavailable_packages import DISPENSABLE
 from wetware.base.wrapping import wrap_method
 from wetware.errors import WetwareError
 from wetware.guest import pip_command
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from pip._vendor.packaging.requirements import Requirement
     from pip._vendor.packaging.specifiers import SpecifierSet
 
-    from wetware.base.installation import FindingRecord
+    from wetware.base.guest_protocol.installation import FindingRecord
 
 __all__ = ["main"]
 

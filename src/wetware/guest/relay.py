@@ -31,7 +31,7 @@ FIRST_POLL_INTERVAL_SECONDS: Final = 0.001
 
 _RPC_MODULE_PREFIXES: Final = (
     "wetware.capnp.",
-    "wetware.spawn.exports",
+    "wetware.spawn.calls.exports",
     *(f"wetware.guest.{name}" for name in ("host_objects", "host_selector", "link", "relay", "session")),
 )
 """The modules whose code changes the state of the RPC connection, or of a relayed call."""

@@ -46,7 +46,7 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.spawn.arguments import check_arguments, refuse_callable
-from wetware.spawn.exports import Proxy
+from wetware.spawn.calls.exports import Proxy
 from wetware.spawn.output_copy import copy_inherited_output, finish_copying
 from wetware.spawn.spec import VOLUME_PREFIX, ActorSpec, SpawnSpec
 from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from wetware.base import plain_data
-from wetware.base.plain_values import no_images, to_plain, to_sendable
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import pack
+from wetware.base.values import plain_data
+from wetware.base.values.plain_values import no_images, to_plain, to_sendable
 from wetware.errors import LocalError, TypedValueError
 from wetware.guest.outcome import MAX_REPR_LENGTH, safe_repr
 

@@ -9,7 +9,8 @@ import linecache
 import sys
 from typing import Any, Final
 
-from wetware.base import plain_data, snippet_request
+from wetware.base.guest_protocol import snippet_request
+from wetware.base.values import plain_data
 from wetware.guest import host
 from wetware.guest.snippets import SnippetRunner, read_request
 

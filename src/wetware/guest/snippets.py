@@ -31,13 +31,14 @@ import traceback
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.base import plain_data, snippet_request
-from wetware.base.call_log import CallLog
-from wetware.base.data_file_names import DATA_FILE_PREFIX
-from wetware.base.plain_values import HAS_NOTED_DECIMAL
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol import snippet_request
+from wetware.base.guest_protocol.call_log import CallLog
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import is_envelope
+from wetware.base.values import plain_data
+from wetware.base.values.plain_values import HAS_NOTED_DECIMAL
 from wetware.errors import LocalError, TypedValueError
 from wetware.guest import (
     background_work,
@@ -76,7 +77,7 @@ from wetware.guest.session import granted
 from wetware.guest.snippet_code import VALUE_VARIABLE, compile_snippet
 from wetware.guest.snippet_values import plain_fields, typed_fields
 from wetware.guest.typed_snippets import PENDING_VALUES, open_request
-from wetware.spawn.handles import HAS_SENT_HANDLES
+from wetware.spawn.calls.handles import HAS_SENT_HANDLES
 from wetware.spawn.output_copy import copying_tasks
 
 if TYPE_CHECKING:

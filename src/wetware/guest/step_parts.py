@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.installation import mentions_pip
+from wetware.base.guest_protocol.installation import mentions_pip
 from wetware.guest import snapshot_resources
 from wetware.guest.notebook import hooks
 from wetware.guest.runner import new_modules
 from wetware.guest.session import holds_handles, uses_host
 from wetware.guest.snippet_code import compile_snippet
-from wetware.spawn.handles import HAS_SENT_HANDLES
+from wetware.spawn.calls.handles import HAS_SENT_HANDLES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.guest.loop import GuestLoop
 
 __all__ = ["run"]

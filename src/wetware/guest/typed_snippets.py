@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.guest_protocol.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import opened
-from wetware.spawn.received_values import received
+from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
 
 __all__ = ["PENDING_VALUES", "open_request"]
 

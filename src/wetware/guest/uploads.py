@@ -5,13 +5,13 @@ from __future__ import annotations
 import io
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.snippet_request import REFUSED_FOR_MEMORY
+from wetware.base.guest_protocol.snippet_request import REFUSED_FOR_MEMORY
 from wetware.guest import host
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.base.snippet_request import UploadSizes
+    from wetware.base.guest_protocol.snippet_request import UploadSizes
 
 __all__ = ["PARTS", "read_exactly", "receive"]
 

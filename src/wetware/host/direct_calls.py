@@ -46,8 +46,8 @@ from wetware.capnp.server_base import ServerBase
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Promise
-from wetware.spawn.handles import MAX_HANDLES
-from wetware.spawn.host_objects import exported_method_names
+from wetware.spawn.calls.handles import MAX_HANDLES
+from wetware.spawn.calls.host_objects import exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

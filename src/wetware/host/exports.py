@@ -18,15 +18,15 @@ import time
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.plain_steps import SMALL_BYTES
 from wetware.base.units import format_size
+from wetware.base.values.plain_steps import SMALL_BYTES
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import LimitError
 from wetware.process.reasons import Trapped
 from wetware.process.stimuli import Kill
-from wetware.spawn.exports import Exports, LocalExports
+from wetware.spawn.calls.exports import Exports, LocalExports
 from wetware.wasm.component.export_calls import HEADER, MAX_CONTENT_BYTES, Outcome
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES

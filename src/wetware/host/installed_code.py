@@ -17,7 +17,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING
 
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.errors import WetwareError
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.turns import on_behalf_of

@@ -7,7 +7,7 @@ import itertools
 import socket
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.errors import ClosedError, LocalError
 from wetware.host.subprocesses import SandboxLinker, for_account_of
 from wetware.wasm.isolation.guest import IsolatedGuest

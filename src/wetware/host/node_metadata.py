@@ -10,8 +10,8 @@ import contextlib
 import os
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.build_info import current_commit
-from wetware.base.cpus import usable_cpus
+from wetware.base.distribution.build_info import current_commit
+from wetware.base.system.cpus import usable_cpus
 from wetware.cluster.core.heartbeat import check_metadata
 from wetware.cluster.core.load import LOAD_KEY, NO_WORK_META_ENTRY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.versions import VERSION_META_ENTRY

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.steps import Place
 from wetware.errors import LocalError
 from wetware.host.bootstrap import Offer
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from wetware.process.handle import ProcessHandle
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.services.tcp.tls_work import TlsWork
-    from wetware.spawn.exports import Proxy
+    from wetware.spawn.calls.exports import Proxy
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
@@ -372,7 +372,7 @@ class Process:
             LocalError: the process has no connection, so it cannot offer anything.
             LimitError: too many callers are waiting for this process.
         """
-        from wetware.spawn.exports import Proxy  # `ww run` starts without Cap'n Proto
+        from wetware.spawn.calls.exports import Proxy  # `ww run` starts without Cap'n Proto
 
         offered = await self.offer.wait_for_capability(self)
         if kind is None and isinstance(offered, Proxy):

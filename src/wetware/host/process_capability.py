@@ -15,7 +15,7 @@ from wetware.host.process_stack import stack_of
 from wetware.process.entry import INIT_PID, Entry
 from wetware.process.stimuli import Kill, Link, Pause, Resume, Unlink
 from wetware.schema.process_capnp import Process_InfoResults, Process_Server, Process_StackResults
-from wetware.spawn.exports import Exports
+from wetware.spawn.calls.exports import Exports
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LimitError, NodeStoppingError
 from wetware.host.memory_pressure import POLL_SECONDS, MemoryPressure
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME

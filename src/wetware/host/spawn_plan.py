@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Literal, Required, cast
 
-from wetware.base.private_paths import check_grantable
+from wetware.base.system.private_paths import check_grantable
 from wetware.errors import LocalError
 from wetware.host.process import Process
 from wetware.services.host_spec import HostSpec

@@ -15,7 +15,7 @@ from functools import cached_property
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeAlias, TypeVar, cast
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import CallError

@@ -132,7 +132,7 @@ class KeptExtension(Extension):
     def gate(self) -> RunGate:
         """Return the queue that sandboxes share with the runs of tokens."""
         if self._gate is None:
-            from wetware.base.cpus import usable_cpus
+            from wetware.base.system.cpus import usable_cpus
             from wetware.host.run_gate import RunGate
 
             self._gate = RunGate(self._guests.executor, usable_cpus())

@@ -28,8 +28,8 @@ import secrets
 import shutil
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.private_directory import private_directory
-from wetware.base.secret_files import read_private, write_private
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.secret_files import read_private, write_private
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.core.history import HistoryByMember, decode, encode
 from wetware.raft.log import DurableLog

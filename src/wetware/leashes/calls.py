@@ -16,8 +16,8 @@ from wetware.base.records import record
 from wetware.base.typed_values.scalars import SPLITTERS, full_name
 from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
-from wetware.spawn.decorated import open_signature
-from wetware.spawn.handles import Placeholder
+from wetware.spawn.calls.decorated import open_signature
+from wetware.spawn.calls.handles import Placeholder
 
 __all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 

@@ -21,7 +21,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.leashes.leash import Leash, client_class, known_method_names
 from wetware.leashes.rules import Rules
 from wetware.leashes.validation import parse_rules
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.host_objects import as_capability
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

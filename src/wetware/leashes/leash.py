@@ -35,13 +35,13 @@ from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 
-from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
-from wetware.base.plain_steps import count_values, decoding
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
 from wetware.base.typed_values.envelope import opened
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import count_values, decoding
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
@@ -63,19 +63,19 @@ from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallParams
 from wetware.schema.http_capnp import Requester
-from wetware.spawn.decoded_arguments import DecodedArguments, measuring
-from wetware.spawn.decorated import open_signature
-from wetware.spawn.error_messages import shown_message
-from wetware.spawn.exports import LocalExports, Proxy
-from wetware.spawn.generators import CLOSE, NEXT_ITEM
-from wetware.spawn.handles import HAS_HANDLES, description_of, placing, take_places
-from wetware.spawn.host_objects import (
+from wetware.spawn.calls.decoded_arguments import DecodedArguments, measuring
+from wetware.spawn.calls.decorated import open_signature
+from wetware.spawn.calls.error_messages import shown_message
+from wetware.spawn.calls.exports import LocalExports, Proxy
+from wetware.spawn.calls.generators import CLOSE, NEXT_ITEM
+from wetware.spawn.calls.handles import HAS_HANDLES, description_of, placing, take_places
+from wetware.spawn.calls.host_objects import (
     MAX_ARGUMENT_BYTES,
     MAX_DECODED_BYTES,
     as_capability,
     exported_method_names,
 )
-from wetware.spawn.typed import converting_arguments, with_built_size
+from wetware.spawn.calls.typed import converting_arguments, with_built_size
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

@@ -11,14 +11,14 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.declared_fields import hints_of, mentions
+from wetware.base.values.declared_fields import hints_of, mentions
 from wetware.errors import LocalError
 from wetware.leashes.effects import interface_of
 from wetware.leashes.rules import HTTP_METHODS, LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
-from wetware.spawn.exports import Exports
-from wetware.spawn.typed import annotated_function
+from wetware.spawn.calls.exports import Exports
+from wetware.spawn.calls.typed import annotated_function
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from wetware.base.package_extras import COMPRESSION, EXTRAS
-from wetware.base.private_paths import scratch_folder
+from wetware.base.distribution.package_extras import COMPRESSION, EXTRAS
+from wetware.base.system.private_paths import scratch_folder
 from wetware.packages.declared import read_dependencies
 from wetware.packages.fetch import fetch, how_to_install
 from wetware.wasm.python import data_package

@@ -21,7 +21,7 @@ import zipfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
+from wetware.base.system.private_directory import UnsafeDirectoryError, cache_root, private_directory
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -29,9 +29,9 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.extras import extra_command, is_prebuilt
-from wetware.base.package_extras import COMPRESSION, EXTRAS
-from wetware.base.private_paths import scratch_folder
+from wetware.base.distribution.extras import extra_command, is_prebuilt
+from wetware.base.distribution.package_extras import COMPRESSION, EXTRAS
+from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import BrokenError
 from wetware.packages import guest_pip
 from wetware.packages.findings import OBSTACLE_PREFIX, Finding, Kind

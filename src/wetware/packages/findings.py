@@ -11,8 +11,8 @@ from dataclasses import asdict, dataclass
 from enum import StrEnum
 from typing import Final
 
-from wetware.base.package_extras import EXTRAS
-from wetware.base.unavailable_packages import ALTERNATIVES
+from wetware.base.distribution.package_extras import EXTRAS
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES
 from wetware.wasm.python.wheels import PYTHON_VERSION
 
 __all__ = ["OBSTACLE_PREFIX", "Finding", "Kind"]

@@ -20,9 +20,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.installation import SOURCE_SUFFIXES
-from wetware.base.package_extras import COMPRESSION
-from wetware.base.private_paths import scratch_folder
+from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.guest_protocol.installation import SOURCE_SUFFIXES
+from wetware.base.system.private_paths import scratch_folder
 from wetware.packages import guest_pip
 from wetware.packages.declared import DeclaredDependencies, is_index_requirement
 from wetware.packages.download_cache import DownloadCache, stamp_of

@@ -29,9 +29,9 @@ from typing import TYPE_CHECKING, Final, NoReturn
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 
-from wetware.base.installation import SOURCE_SUFFIXES, WASI_PLATFORM_TAGS
-from wetware.base.package_extras import EXTRAS
-from wetware.base.unavailable_packages import ALTERNATIVES, DISPENSABLE
+from wetware.base.distribution.package_extras import EXTRAS
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES, DISPENSABLE
+from wetware.base.guest_protocol.installation import SOURCE_SUFFIXES, WASI_PLATFORM_TAGS
 from wetware.base.wrapping import wrap_method
 from wetware.packages.accelerated import (
     PACKAGES_WITH_PURE_FALLBACK,

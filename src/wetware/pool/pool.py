@@ -23,10 +23,10 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Unpack
 
-from wetware.base.cpus import usable_cpus
 from wetware.base.keyword_arguments import positive_count
 from wetware.base.limit_table import LIMITS
 from wetware.base.renamed import renamed_keywords
+from wetware.base.system.cpus import usable_cpus
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.cluster.net.addresses import parse_address

@@ -28,7 +28,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
-from wetware.spawn.host_objects import as_capability, called_by, exported_method_names
+from wetware.spawn.calls.host_objects import as_capability, called_by, exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -138,7 +138,7 @@ class _StepTagger(Membrane):
 
 
 class _Step:
-    """Calls the functions of one step. It implements `Caller` (`spawn/host_objects.py`)."""
+    """Calls the functions of one step. It implements `Caller` (`spawn/calls/host_objects.py`)."""
 
     def __init__(
         self,

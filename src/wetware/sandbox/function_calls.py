@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from wetware.base.snippet_request import CALL_SOURCE, CALL_VARIABLE
+from wetware.base.guest_protocol.snippet_request import CALL_SOURCE, CALL_VARIABLE
 from wetware.errors import LocalError
 from wetware.sandbox.typed_runs import typed_request, typed_result
 

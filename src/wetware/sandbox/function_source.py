@@ -21,10 +21,10 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.declared_fields import conversion_of, hints_of, mentions
+from wetware.base.values.declared_fields import conversion_of, hints_of, mentions
 from wetware.errors import LocalError
-from wetware.spawn.module_source import global_names
-from wetware.spawn.typed import is_sent_converted
+from wetware.spawn.calls.typed import is_sent_converted
+from wetware.spawn.sent_source.module_source import global_names
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import snippet_request
+from wetware.base.guest_protocol import snippet_request
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.replies import Snippet, reported_text, with_length_prefix
@@ -15,7 +15,7 @@ from wetware.sandbox.uploads import Upload, encode_with_upload
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.sandbox.result import Result
 
 __all__ = ["GuestProtocol", "plain_request", "request_of"]

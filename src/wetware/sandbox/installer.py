@@ -33,7 +33,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.installation import (
+from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.guest_protocol.installation import (
     ANY_PACKAGE,
     ANY_VERSION,
     Delivery,
@@ -41,7 +42,6 @@ from wetware.base.installation import (
     has_version_bound,
     is_emscripten_wheel,
 )
-from wetware.base.package_extras import COMPRESSION
 from wetware.errors import WetwareError
 from wetware.packages.fetch import Receiver
 from wetware.packages.findings import Finding, Kind

@@ -43,7 +43,7 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.connection import Connection

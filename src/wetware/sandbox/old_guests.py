@@ -15,13 +15,13 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.snippet_request import OLD_SWITCHES
+from wetware.base.guest_protocol.snippet_request import OLD_SWITCHES
 from wetware.sandbox.result import replaced
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.saved import SavedSession
 

@@ -29,10 +29,10 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
-from wetware.base.locks import directory_lock
-from wetware.base.package_extras import COMPRESSION
-from wetware.base.private_directory import cache_root, private_directory
-from wetware.base.private_paths import scratch_folder
+from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.system.locks import directory_lock
+from wetware.base.system.private_directory import cache_root, private_directory
+from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.packages.declared import header_requirements, is_index_requirement
 from wetware.sandbox.connection import os_error

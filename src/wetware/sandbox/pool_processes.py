@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from wetware.base.process_calls import POOL_PROCESSES_VARIABLE
+from wetware.base.guest_protocol.process_calls import POOL_PROCESSES_VARIABLE
 
 __all__ = ["apply_pool_processes"]
 

@@ -15,11 +15,11 @@ import secrets
 import sys
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack, cast
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import decoding, encoding
-from wetware.base.plain_values import warn_of_decimal
-from wetware.base.snippet_request import MAX_TRACEBACK_LENGTH, MAX_VALUE_BYTES
+from wetware.base.guest_protocol.snippet_request import MAX_TRACEBACK_LENGTH, MAX_VALUE_BYTES
 from wetware.base.steps import finish, in_steps
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import decoding, encoding
+from wetware.base.values.plain_values import warn_of_decimal
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import ExceptionInfo
@@ -31,7 +31,7 @@ from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.steps import Steps
 
 __all__ = [

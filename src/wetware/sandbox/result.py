@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from wetware.process.reasons import Exited
 from wetware.sandbox.result_values import LazyField, packed_field, shown_field, unread_field
-from wetware.spawn.received_values import as_declared
+from wetware.spawn.calls.received_values import as_declared
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence

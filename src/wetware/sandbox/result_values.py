@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.plain_values import warn_of_decimal
 from wetware.base.typed_values.envelope import Packed
-from wetware.spawn.received_values import received
+from wetware.base.values.plain_values import warn_of_decimal
+from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -18,10 +18,10 @@ from math import inf
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, Unpack, cast
 
-from wetware.base import snippet_request
-from wetware.base.data_file_names import DATA_FILE_PREFIX
+from wetware.base.guest_protocol import snippet_request
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
+from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.keyword_arguments import to_seconds
-from wetware.base.snippet_request import FILES_VARIABLE, MAX_FILE_BYTES, top_entry
 from wetware.base.steps import QUEUES, Steps, finish, in_steps
 from wetware.base.typed_values.envelope import Typed
 from wetware.capnp.client import Client
@@ -53,8 +53,8 @@ from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.services.host_spec import HostSpec
 from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.exports import Proxy
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.exports import Proxy
+from wetware.spawn.calls.host_objects import as_capability
 from wetware.spawn.spec import CommonSpec
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.compression import mentions_compression, with_compression
@@ -63,8 +63,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
     from pathlib import Path
 
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.limit_table import LimitSpec
-    from wetware.base.snippet_request import Request
     from wetware.process.reasons import ExitReason
     from wetware.wasm.program import Program
 
@@ -96,7 +96,7 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
     """The options of runs and interpreters: those of `CommonSpec` and `HostSpec`, and the following.
 
     Attributes:
-        values: Variables to define for the snippet, by name, as plain data (`wetware/base/plain_data.py`).
+        values: Variables to define for the snippet, by name, as plain data (`base/values/plain_data.py`).
         typed: With True, variables, the result and the values of calls keep their types, or are refused
             (`docs/reference/values.md`). A list also names the classes of the result's records and enums.
         files: Files to create in the snippet's in-memory current directory, by name. Files that the snippet

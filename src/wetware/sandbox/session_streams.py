@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.steps import Steps, UnfinishedError, briefly, in_steps
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process

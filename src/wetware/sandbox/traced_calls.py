@@ -15,8 +15,8 @@ from wetware.sandbox.tracing import set_error, start_current_span
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
-from wetware.spawn.handles import HAS_HANDLES
-from wetware.spawn.host_objects import exported_method_names
+from wetware.spawn.calls.handles import HAS_HANDLES
+from wetware.spawn.calls.host_objects import exported_method_names
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

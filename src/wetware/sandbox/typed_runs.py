@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.base.installation import mentions_pip
-from wetware.base.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.guest_protocol.installation import mentions_pip
+from wetware.base.guest_protocol.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
 from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.base.typed_values.packing import pack
 from wetware.sandbox.result import replaced
@@ -18,7 +18,7 @@ from wetware.sandbox.result_values import TypedValue, plain_field
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.typed_values.envelope import Typed
     from wetware.sandbox.result import Result
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from wetware.base.plain_data import RAW_PARTS
-from wetware.base.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
+from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
+from wetware.base.values.plain_data import RAW_PARTS
 from wetware.errors import LimitError, LocalError
 from wetware.sandbox.replies import encode_inputs, encode_request, reported_text
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
@@ -17,7 +17,7 @@ from wetware.wasm.limits import INPUT_BUFFER_BYTES
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from wetware.base.snippet_request import Request, UploadSizes
+    from wetware.base.guest_protocol.snippet_request import Request, UploadSizes
     from wetware.wasm.limits import Limits
 
 __all__ = ["LARGE_UPLOAD_BYTES", "Upload", "encode_with_upload"]

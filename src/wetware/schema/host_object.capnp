@@ -3,7 +3,7 @@
 
 interface HostObject {
   # A function, or an object with methods. Arguments and results are plain data: JSON as defined in
-  # `wetware/base/plain_data.py`.
+  # `wetware/base/values/plain_data.py`.
 
   call @0 (method :Text, arguments :Data, number :Text, handles :List(HostObject))
     -> (result :Data, raised :Text, message :Text, handles :List(HostObject));
@@ -13,7 +13,7 @@ interface HostObject {
   # same for each retry of a call.
   #
   # `handles` has the capabilities, of any interface, for the placeholders in the plain data
-  # (`wetware/spawn/handles.py`). A reply with both `raised` and `result` is *extended*: `result` contains the
+  # (`wetware/spawn/calls/handles.py`). A reply with both `raised` and `result` is *extended*: `result` contains the
   # name of a listed exception, its fields, and the places of the handles. If `raised` is "Handles", the call
   # has succeeded, the name is empty, and the result stands in place of the fields.
 }

@@ -45,7 +45,7 @@ class HostObject_CallResults_Promise(_rt.PendingCall[HostObject_CallResults]): _
 
 class HostObject(_rt.Client, id=0xa7080844b48ebfb6):
     """A function, or an object with methods. Arguments and results are plain data: JSON as defined in
-    `wetware/base/plain_data.py`.
+    `wetware/base/values/plain_data.py`.
     """
     __slots__ = ()
     CallParams: _rt.TypeAlias = "HostObject_CallParams"
@@ -59,7 +59,7 @@ class HostObject(_rt.Client, id=0xa7080844b48ebfb6):
         same for each retry of a call.
 
         `handles` has the capabilities, of any interface, for the placeholders in the plain data
-        (`wetware/spawn/handles.py`). A reply with both `raised` and `result` is *extended*: `result` contains the
+        (`wetware/spawn/calls/handles.py`). A reply with both `raised` and `result` is *extended*: `result` contains the
         name of a listed exception, its fields, and the places of the handles. If `raised` is "Handles", the call
         has succeeded, the name is empty, and the result stands in place of the fields.
         """

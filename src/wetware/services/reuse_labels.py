@@ -73,7 +73,7 @@ def _identity(granted: object) -> object:
     if isinstance(granted, MethodType):  # each attribute access makes a new one
         return _identity(granted.__self__), _identity(granted.__func__)
     from wetware.capnp.client import Client, hook_of
-    from wetware.spawn.host_objects import unlimited_functions
+    from wetware.spawn.calls.host_objects import unlimited_functions
 
     if (functions := unlimited_functions(granted)) is not None:
         return _described("capabilities", functions)

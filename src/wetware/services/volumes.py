@@ -27,8 +27,8 @@ import weakref
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Protocol, TypeVar
 
-from wetware.base.host_paths import open_without_links, resolve_host_path
-from wetware.base.private_paths import check_grantable
+from wetware.base.system.host_paths import open_without_links, resolve_host_path
+from wetware.base.system.private_paths import check_grantable
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LimitError, LocalError
@@ -276,7 +276,7 @@ def reserve_volume(name: str, path: Path | str) -> Iterator[VolumeServer]:
     Raises:
         LocalError: the directory does not exist, or cannot be a volume.
     """
-    from wetware.base.locks import CAN_LOCK, lock
+    from wetware.base.system.locks import CAN_LOCK, lock
 
     if not _VOLUME_NAME_PATTERN.fullmatch(name):
         raise LocalError(f"invalid volume name {name[:60]!r}: use 1 to 64 letters, digits, '_', '-' or '.'")

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import httptools
 
-from wetware.base.request_records import CLIENT_HALF_CLOSED
+from wetware.base.guest_protocol.request_records import CLIENT_HALF_CLOSED
 from wetware.serving.core.request_head import (
     MAX_HEADER_BYTES,
     ROUTE_CHECK_STATUS,

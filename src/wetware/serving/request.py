@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,

@@ -19,7 +19,7 @@ from wsproto.connection import Connection, ConnectionState, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
 from wsproto.utilities import ProtocolError, generate_accept_token
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     APPLICATION_READY,
     CLIENT_DISCONNECTED,
     RECORD_HEADER,

@@ -22,12 +22,12 @@ from wetware.base.keyword_arguments import check_names
 from wetware.base.zip_archive import zip_archive
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
-from wetware.spawn.call_errors import builtin_error, checked_errors
-from wetware.spawn.class_source import NO_PACKAGES_IN_GUESTS, files_for_classes
-from wetware.spawn.exports import ROUTE, Proxy
+from wetware.spawn.calls.call_errors import builtin_error, checked_errors
+from wetware.spawn.calls.exports import ROUTE, Proxy
+from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.process import ProcessHandle
-from wetware.spawn.proxy_method import method_of
+from wetware.spawn.sent_source.class_source import NO_PACKAGES_IN_GUESTS, files_for_classes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence

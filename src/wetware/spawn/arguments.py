@@ -103,8 +103,8 @@ def _is_dirs(given: object) -> bool:
 
 
 def _is_typed(given: object) -> bool:
-    from wetware.base.plain_values import HAS_NOTED_DECIMAL  # `ww run` starts without these
-    from wetware.spawn.received_values import is_named_class
+    from wetware.base.values.plain_values import HAS_NOTED_DECIMAL  # `ww run` starts without these
+    from wetware.spawn.calls.received_values import is_named_class
 
     if given is False:
         HAS_NOTED_DECIMAL[0] = True

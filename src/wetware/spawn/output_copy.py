@@ -22,6 +22,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.escape_filter import EscapeFilter
+from wetware.base.in_guest import IS_GUEST
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.spawn.last_lines import END_OFFSET
 from wetware.spawn.process import CHUNK_BYTES
@@ -43,7 +44,6 @@ RETRY_SECONDS: Final = 0.1
 LINE_WAIT_SECONDS: Final = 0.25
 """How long an unfinished line, such as a prompt, waits for its end."""
 
-_IS_GUEST: Final = sys.platform == "wasi"
 _log: Final = logging.getLogger(__name__)
 _copies: Final[dict[asyncio.Task[None], _Copy]] = {}
 
@@ -87,7 +87,7 @@ class _Destination:
 
     async def _write_off_loop(self, stream: TextIO, content: bytes) -> None:
         writing = None
-        if not _IS_GUEST:
+        if not IS_GUEST:
             with contextlib.suppress(RuntimeError):  # an exiting interpreter starts no thread
                 writing = self.loop.run_in_executor(None, _write_and_flush, stream, content)
         if writing is None:

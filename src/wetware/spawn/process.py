@@ -26,8 +26,8 @@ from wetware.errors import BrokenError
 from wetware.process.call_stacks import MAX_DEPTH, CallStack, ProcessStack, StackFrame
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.exports import Exports, Proxy
-from wetware.spawn.handles import BUILDERS
+from wetware.spawn.calls.exports import Exports, Proxy
+from wetware.spawn.calls.handles import BUILDERS
 from wetware.spawn.spec import as_process
 
 if TYPE_CHECKING:

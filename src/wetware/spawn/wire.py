@@ -21,7 +21,7 @@ from wetware.capnp.members import non_null_fields
 from wetware.capnp.runtime import Server
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
-from wetware.spawn.host_objects import as_capability
+from wetware.spawn.calls.host_objects import as_capability
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec, capability_of, is_isolated, reuse_label_of
 from wetware.spawn.wire_limits import encode_limits

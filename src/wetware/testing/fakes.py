@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from wetware.errors import LocalError
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Mapping

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 from wetware.node import Node
 from wetware.testing.cluster import LocalCluster
 from wetware.testing.fakes import Fake

@@ -16,7 +16,7 @@ from wetware.errors import LocalError
 from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import plain_field
-from wetware.spawn.received_values import received
+from wetware.spawn.calls.received_values import received
 from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.function_step import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET

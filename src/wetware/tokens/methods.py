@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import decoding
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import decoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
-from wetware.spawn.typed import converting_arguments
+from wetware.spawn.calls.typed import converting_arguments
 from wetware.tokens.errors import NotFoundError, NotPermittedError
 
 if TYPE_CHECKING:
     from wetware.base.steps import Steps
     from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Fields
-    from wetware.spawn.typed import Arguments
+    from wetware.spawn.calls.typed import Arguments
 
 __all__ = ["MethodServer", "Methods", "call_method"]
 

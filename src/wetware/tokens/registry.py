@@ -7,7 +7,7 @@ import time
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import OutdatedNodesError, TooNewError, Version, readable_fields, with_version
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.installation import ANY_PACKAGE
+from wetware.base.guest_protocol.installation import ANY_PACKAGE
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
 from wetware.base.versions import Version

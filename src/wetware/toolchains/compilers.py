@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.admin.command_error import CommandError
-from wetware.base.compilers import find_go, find_zig
-from wetware.base.installing import install_command
-from wetware.base.process_group import process_group
+from wetware.base.distribution.installing import install_command
+from wetware.base.system.compilers import find_go, find_zig
+from wetware.base.system.process_group import process_group
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

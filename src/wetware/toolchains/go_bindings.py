@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import wetware
-from wetware.base.private_paths import scratch_folder
+from wetware.base.system.private_paths import scratch_folder
 from wetware.capnp.generate.compiler import standard_imports
 from wetware.capnp.generate.names import module_name
 from wetware.toolchains.compilers import run_go

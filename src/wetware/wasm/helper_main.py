@@ -36,7 +36,7 @@ def _main() -> None:
     sys.meta_path.insert(0, _PackageFinder(packages))
     module, _, function = sys.argv.pop(1).partition(":")
     try:
-        from wetware.base.linux import die_with_parent
+        from wetware.base.system.linux import die_with_parent
         from wetware.wasm.engine_library import CHOSEN, EngineLibrary
 
         CHOSEN.extend(EngineLibrary(*each) for each in libraries)

@@ -111,7 +111,9 @@ class Limits(LimitFields):
     @property
     def file_bytes(self) -> int:
         """The maximum size of a snippet's in-memory files outside `/tmp`."""
-        from wetware.base.snippet_request import MAX_FILE_BYTES  # not needed to run a core module
+        from wetware.base.guest_protocol.snippet_request import (
+            MAX_FILE_BYTES,  # not needed to run a core module
+        )
 
         return MAX_FILE_BYTES if self.files is None else min(self.files, self.memory)
 

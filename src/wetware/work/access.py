@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import UNMARKED_VERSION, OutdatedNodesError, Version
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.errors import LocalError

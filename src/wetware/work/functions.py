@@ -27,16 +27,16 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import encoding
 from wetware.base.steps import in_steps
 from wetware.base.units import format_duration
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import encoding
 from wetware.errors import LimitError, LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, CompactedError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.replies import served_account
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 from wetware.work.answers import delete_messages, store_answer
 from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (

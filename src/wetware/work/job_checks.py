@@ -12,9 +12,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.host_paths import open_host_path
+from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.keyword_arguments import to_seconds
-from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.base.system.host_paths import open_host_path
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.sandbox.function_source import ITEM_VARIABLE, CheckedSource, source_with_call

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
-from wetware.base.plain_steps import decoding
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.steps import Steps, in_steps
+from wetware.base.values.plain_steps import decoding
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:

@@ -26,10 +26,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
 
 from wetware.base.keyword_arguments import to_seconds
-from wetware.base.plain_steps import encoding
 from wetware.base.renamed import renamed_keywords
 from wetware.base.steps import Steps, finish, in_steps
 from wetware.base.typed_values.envelope import opened
+from wetware.base.values.plain_steps import encoding
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
@@ -37,8 +37,8 @@ from wetware.process.reasons import Killed
 from wetware.sandbox.result_values import packed_field
 from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.spawn.host_objects import exported
-from wetware.spawn.received_values import received
+from wetware.spawn.calls.host_objects import exported
+from wetware.spawn.calls.received_values import received
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX, LOGS_PREFIX, JobOutput
 from wetware.work.core.records import (

@@ -9,8 +9,8 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
-from wetware.base import plain_data
 from wetware.base.keyword_arguments import to_seconds
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_BYTES, CompactedError, Item

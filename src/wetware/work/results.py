@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import encoding
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.envelope import is_envelope, opened
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import encoding
 from wetware.base.versions import Version, readable_fields, with_version
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError

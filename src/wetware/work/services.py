@@ -28,7 +28,7 @@ from wetware.base.renamed import renamed_keywords
 from wetware.base.versions import TooNewError
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.client import Store
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 from wetware.work.access import list_queues_and_services
 from wetware.work.answers import delete_keys_with_prefix
 from wetware.work.core.health import (

@@ -9,11 +9,11 @@ import asyncio
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from wetware.base.plain_values import to_sendable
 from wetware.base.steps import Place, finish, in_steps
 from wetware.base.typed_values.envelope import Packed, is_envelope, opened
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.uninterrupted import uninterrupted
+from wetware.base.values.plain_values import to_sendable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence

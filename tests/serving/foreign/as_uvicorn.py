@@ -8,7 +8,7 @@ from collections import Counter, deque
 
 from uvicorn.protocols.http import httptools_impl
 
-from wetware.base.request_records import REQUEST, WEBSOCKET_OPEN
+from wetware.base.guest_protocol.request_records import REQUEST, WEBSOCKET_OPEN
 from wetware.guest.serving import server
 from wetware.guest.serving.stream import RequestStream
 from wetware.serving.connection import HttpConnection

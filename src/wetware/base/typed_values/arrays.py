@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
 
-from wetware.base.plain_values import MAX_ARRAY_ITEMS
+from wetware.base.values.plain_values import MAX_ARRAY_ITEMS
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.in_guest import IS_GUEST
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:
@@ -16,7 +16,6 @@ __all__ = ["MAX_BUILT_BYTES", "Budget"]
 
 MAX_BUILT_BYTES: Final = 256 << 20
 _COMPARISONS_PER_BYTE: Final = 4
-_IS_GUEST: Final = sys.platform == "wasi"
 
 
 class Budget:
@@ -34,7 +33,7 @@ class Budget:
     def spend(self, size: int) -> None:
         """Count bytes before they are allocated. Raises `TypedValueError` beyond the limit."""
         self.used += size
-        if self.used > MAX_BUILT_BYTES and not _IS_GUEST:
+        if self.used > MAX_BUILT_BYTES and not IS_GUEST:
             raise TypedValueError(
                 f"the value is too costly to build (maximum {MAX_BUILT_BYTES >> 20} MiB, less for many "
                 "categories or equal hashes): send it in parts"
@@ -53,7 +52,7 @@ class Budget:
         first: dict[int, object] = {}
         texts: dict[int, str] = {}
         lengths: dict[int, int] = {}
-        for key in () if _IS_GUEST else keys:
+        for key in () if IS_GUEST else keys:
             yield 1
             code = hash(key)
             if first.setdefault(code, key) is not key:

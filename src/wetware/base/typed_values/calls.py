@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import plain_data
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.typed_values.unpacking import Unpacker
+from wetware.base.values import plain_data
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:

@@ -14,19 +14,19 @@ from functools import lru_cache, partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from wetware.base.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
-from wetware.base.plain_data import restore_key
-from wetware.base.plain_values import MAX_ARRAY_ITEMS, convert_record, no_images, to_plain
 from wetware.base.typed_values import scalars
 from wetware.base.typed_values.envelope import MAX_DEPTH, Packed
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name, unset_keys
+from wetware.base.values.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
+from wetware.base.values.plain_data import restore_key
+from wetware.base.values.plain_values import MAX_ARRAY_ITEMS, convert_record, no_images, to_plain
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
-    from wetware.base.declared_fields import Declared
     from wetware.base.typed_values.envelope import Header
+    from wetware.base.values.declared_fields import Declared
 
     _Column = tuple[Sequence[object], object]
     """The plain data of several values, and their shape."""

@@ -13,11 +13,11 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
-from wetware.base.plain_values import to_sendable
 from wetware.base.typed_values import scalars
 from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.envelope import MAX_DEPTH
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row
+from wetware.base.values.plain_values import to_sendable
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.admin.nodes import NodeRow
-from wetware.base.build_info import describe_build
+from wetware.base.distribution.build_info import describe_build
 from wetware.base.versions import Version, describe_outdated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 

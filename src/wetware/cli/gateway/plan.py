@@ -8,7 +8,7 @@ import os
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 from wetware.base.units import format_size
 from wetware.cli.connection_options import cluster_connection
 from wetware.cli.network import pop_network_options

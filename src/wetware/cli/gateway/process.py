@@ -12,7 +12,7 @@ import socket
 import sys
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import die_with_parent
+from wetware.base.system.linux import die_with_parent
 from wetware.cli.app import report_error
 from wetware.cli.gateway.control import Control
 from wetware.cli.loop_errors import LoopErrorHandler, raise_open_file_limit

@@ -20,8 +20,8 @@ import stat
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from wetware.base.host_paths import open_without_links, resolve_host_path
-from wetware.base.private_paths import find_private
+from wetware.base.system.host_paths import open_without_links, resolve_host_path
+from wetware.base.system.private_paths import find_private
 from wetware.base.units import format_size
 from wetware.cli.render import note
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError

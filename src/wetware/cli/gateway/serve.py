@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 from wetware.cli.connection_options import (
     LISTEN_ADDRESS_TYPE,
     client_options,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.base.private_paths import scratch_folder
+from wetware.base.system.private_paths import scratch_folder
 from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.connection_options import client_options, cluster_connection
 from wetware.cli.exit_codes import ExitCode

@@ -115,7 +115,7 @@ def _read_source(file: str) -> str:
     """Return the source code in `file`, or `file` itself if it is the name of a registered function."""
     from importlib.util import decode_source
 
-    from wetware.base.host_paths import open_host_path
+    from wetware.base.system.host_paths import open_host_path
 
     if file.isidentifier() and not Path(file).is_file():
         return file

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.cli.ps import format_timestamp
 from wetware.cli.results import Block, Fields, Table
 from wetware.work.core.function_history import describe_value

@@ -13,9 +13,9 @@ import click
 
 from wetware.admin.command_error import CommandError
 from wetware.admin.plurals import pluralize
-from wetware.base import plain_data
 from wetware.base.text import decode_text
 from wetware.base.units import format_duration, format_size
+from wetware.base.values import plain_data
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, cluster_connection, cluster_query
 from wetware.cli.exit_codes import ExitCode
@@ -346,7 +346,7 @@ def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Result:
 
 
 def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
-    from wetware.base.host_paths import open_without_links, resolve_host_path
+    from wetware.base.system.host_paths import open_without_links, resolve_host_path
 
     root = resolve_host_path(directory)
     for name, content in files.items():

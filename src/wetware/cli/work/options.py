@@ -110,7 +110,7 @@ def source_options(command: F, *, deadline: str = "") -> F:
 
 def read_input(name: str) -> bytes:
     """Return the content of a file, or of stdin for `-`."""
-    from wetware.base.host_paths import open_host_path
+    from wetware.base.system.host_paths import open_host_path
 
     try:
         if name == "-":

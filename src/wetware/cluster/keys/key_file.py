@@ -2,9 +2,9 @@
 
 Invariants:
 
-1. Like every secret file (`base/secret_files.py`), it has mode 0600 and is in a directory of mode 0700 from
-   the moment it exists; a key that others could read, or a directory that others could write to, is refused
-   (test_key_accessible_to_others_is_rejected).
+1. Like every secret file (`base/system/secret_files.py`), it has mode 0600 and is in a directory of mode 0700
+   from the moment it exists; a key that others could read, or a directory that others could write to, is
+   refused (test_key_accessible_to_others_is_rejected).
 2. The file is written atomically and never overwritten: if two nodes start at once, both use the first one's
    key (test_threads_that_create_the_key_file_at_the_same_time_all_get_the_same_key).
 
@@ -17,9 +17,9 @@ import secrets
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import lock
-from wetware.base.private_directory import private_directory
-from wetware.base.secret_files import read_file_head, write_private
+from wetware.base.system.locks import lock
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.secret_files import read_file_head, write_private
 from wetware.base.text import normalize_pem
 from wetware.cluster.keys.identity import KEY_BYTES, NodeKey
 from wetware.errors import LocalError

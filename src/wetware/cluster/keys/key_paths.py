@@ -10,9 +10,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.private_directory import private_directory
-from wetware.base.private_paths import cluster_key_path, data_path
-from wetware.base.secret_files import read_private, write_private
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.private_paths import cluster_key_path, data_path
+from wetware.base.system.secret_files import read_private, write_private
 from wetware.base.text import decode_text, numbered_lines
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import load_or_create_key

@@ -9,7 +9,8 @@
 
 Invariants:
 
-1. The directory has mode 0700 and belongs to this user, or it is not used (`base/private_directory.py`).
+1. The directory has mode 0700 and belongs to this user, or it is not used
+   (`base/system/private_directory.py`).
 2. An entry is created atomically by rename, and removed when the node stops. A running node holds a lock on
    its entry, which the operating system releases however the node exits. An unlocked entry is stale: it is
    never returned, and is cleaned up (test_entry_of_a_killed_node_is_removed).
@@ -30,10 +31,10 @@ import secrets
 from dataclasses import dataclass
 from typing import IO, TYPE_CHECKING, Any, Final
 
-from wetware.base.locks import is_locked, lock
-from wetware.base.private_directory import private_directory
-from wetware.base.private_paths import runtime_candidates
-from wetware.base.secret_files import load_or_create_secret, write_private
+from wetware.base.system.locks import is_locked, lock
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.private_paths import runtime_candidates
+from wetware.base.system.secret_files import load_or_create_secret, write_private
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, parse_address

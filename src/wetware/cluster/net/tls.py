@@ -26,7 +26,7 @@ from wetware.systems import unsupported_system_error
 if sys.platform == "win32":  # every node and client imports this module, and the next import needs POSIX
     raise unsupported_system_error()
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.cluster.core.login import Channel
 from wetware.cluster.net.certificate import (
     CertificateError,

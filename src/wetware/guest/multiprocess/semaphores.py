@@ -16,7 +16,7 @@ import weakref
 from multiprocessing.context import get_spawning_popen
 from typing import Final
 
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.guest import host
 
 __all__ = ["SemLock", "record_values", "restore_values"]

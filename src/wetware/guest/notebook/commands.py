@@ -20,7 +20,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, Final
 
-from wetware.base.installation import SNIPPET_VARIABLE, real_pip_folder
+from wetware.base.guest_protocol.installation import SNIPPET_VARIABLE, real_pip_folder
 from wetware.guest.processes import spawning
 
 if TYPE_CHECKING:

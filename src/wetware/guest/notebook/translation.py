@@ -15,7 +15,7 @@ import tokenize
 from itertools import chain
 from typing import Final
 
-from wetware.base.installation import mentions_pip
+from wetware.base.guest_protocol.installation import mentions_pip
 
 __all__ = ["split_after_pip", "translate"]
 

@@ -18,7 +18,7 @@ import os
 import stat
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import SHARED_OFFSET, Operation
+from wetware.base.guest_protocol.process_calls import SHARED_OFFSET, Operation
 from wetware.guest import host
 from wetware.guest.processes.listeners import Listener, describe_listener, pass_listener, put_listener
 from wetware.guest.runner import output

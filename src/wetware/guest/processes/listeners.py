@@ -9,7 +9,7 @@ import os
 import stat
 from typing import NamedTuple
 
-from wetware.base.process_calls import PASSED_PORT, Operation
+from wetware.base.guest_protocol.process_calls import PASSED_PORT, Operation
 from wetware.guest import host
 from wetware.guest.processes import descriptors
 

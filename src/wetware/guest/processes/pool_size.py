@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from wetware.base.process_calls import POOL_PROCESSES_VARIABLE as VARIABLE
+from wetware.base.guest_protocol.process_calls import POOL_PROCESSES_VARIABLE as VARIABLE
 
 __all__ = ["VARIABLE", "install", "processes"]
 

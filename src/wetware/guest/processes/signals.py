@@ -19,7 +19,7 @@ import time
 from functools import update_wrapper
 from typing import Final
 
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.guest import host
 
 __all__ = [

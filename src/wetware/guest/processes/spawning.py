@@ -19,7 +19,7 @@ from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from wetware.base.process_calls import SAME_GROUP, Operation
+from wetware.base.guest_protocol.process_calls import SAME_GROUP, Operation
 from wetware.guest import host
 from wetware.guest.processes import descriptors, signals, waiting
 from wetware.guest.runner.os_functions import user_id

@@ -8,7 +8,7 @@ import os
 import subprocess
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.guest import host
 from wetware.guest.processes import signals
 from wetware.guest.runner.file_control import open_descriptor_by_command

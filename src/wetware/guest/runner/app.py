@@ -167,8 +167,8 @@ import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spen
 import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
-from wetware.base.process_calls import RUN_AS_COMMAND  # noqa: E402
-from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
+from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND  # noqa: E402
+from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
 from wetware.guest import host, host_objects, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402

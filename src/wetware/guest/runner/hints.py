@@ -21,9 +21,9 @@ from contextlib import suppress
 from traceback import walk_tb
 from types import TracebackType
 
-from wetware.base.installation import REFUSED_PACKAGES
-from wetware.base.package_extras import EXTRAS, extra_advice
-from wetware.base.unavailable_packages import ALTERNATIVES
+from wetware.base.distribution.package_extras import EXTRAS, extra_advice
+from wetware.base.distribution.unavailable_packages import ALTERNATIVES
+from wetware.base.guest_protocol.installation import REFUSED_PACKAGES
 from wetware.errors import LocalError
 
 __all__ = ["AWAIT_HINT", "FROM_TEMPLATE", "IS_DURABLE", "hint", "is_parser_overflow", "set_hint_audience"]

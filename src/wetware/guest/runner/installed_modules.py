@@ -6,7 +6,7 @@ import _imp
 from importlib.machinery import ExtensionFileLoader, ModuleSpec
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.library_names import exact_library_name
+from wetware.base.guest_protocol.library_names import exact_library_name
 from wetware.guest.runner import new_modules
 from wetware.guest.runner.site_packages import SITE_PACKAGES
 

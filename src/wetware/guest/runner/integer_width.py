@@ -6,7 +6,7 @@ import contextlib
 import sys
 from typing import Any, Final
 
-from wetware.base.package_extras import extra_advice
+from wetware.base.distribution.package_extras import extra_advice
 
 __all__ = ["INT32_WARNING", "warn_of_32_bit_numpy"]
 

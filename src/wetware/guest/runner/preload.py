@@ -22,7 +22,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from types import FunctionType, ModuleType
 from typing import Any, Final
 
-from wetware.base.snippet_request import top_entry
+from wetware.base.guest_protocol.snippet_request import top_entry
 from wetware.guest import host
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.output import discarding_output

@@ -31,7 +31,11 @@ __all__ = [
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
-    *("wetware/guest/host_objects.py", "wetware/spawn/exports.py", "wetware/spawn/proxy_method.py"),
+    *(
+        "wetware/guest/host_objects.py",
+        "wetware/spawn/calls/exports.py",
+        "wetware/spawn/calls/proxy_method.py",
+    ),
     *("wetware/guest/script.py", "wetware/guest/wide_maxsize.py", "guest/runner/listings.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py", "guest/runner/package_patches.py"),
     *(

@@ -1,4 +1,4 @@
-"""The guest's end of a connection for which the node does TLS (`base/tls_protocol.py`).
+"""The guest's end of a connection for which the node does TLS (`base/guest_protocol/tls_protocol.py`).
 
 Invariants:
 
@@ -21,8 +21,8 @@ import weakref
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from wetware.base import tls_protocol as protocol
-from wetware.base.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
+from wetware.base.guest_protocol import tls_protocol as protocol
+from wetware.base.guest_protocol.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
 
 if TYPE_CHECKING:
     from collections.abc import Callable

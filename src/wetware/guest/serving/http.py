@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     APPLICATION_FAILED,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,

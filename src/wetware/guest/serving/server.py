@@ -8,7 +8,7 @@ import importlib
 import sys
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.request_records import APPLICATION_READY, REQUEST, WEBSOCKET_OPEN
+from wetware.base.guest_protocol.request_records import APPLICATION_READY, REQUEST, WEBSOCKET_OPEN
 from wetware.guest.loop import GuestLoop
 from wetware.guest.runner.report import is_out_of_memory, report
 from wetware.guest.serving.http import HttpExchange

@@ -1,4 +1,4 @@
-"""The guest's end of the stream that carries web requests and responses (`base/request_records.py`).
+"""The guest's end of the stream that carries web requests and responses (`request_records.py`).
 
 The guest's event loop drives the stream.
 
@@ -18,7 +18,7 @@ import marshal
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     ALL_RECORDS_READ,
     BODY_CHUNK,
     CLIENT_DISCONNECTED,

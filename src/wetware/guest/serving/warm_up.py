@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.request_records import BODY_CHUNK, REQUEST, STOP_SERVING, encode_record
+from wetware.base.guest_protocol.request_records import BODY_CHUNK, REQUEST, STOP_SERVING, encode_record
 from wetware.guest import host
 from wetware.guest.serving.server import serve
 

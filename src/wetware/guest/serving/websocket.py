@@ -6,7 +6,7 @@ import asyncio
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.request_records import (
+from wetware.base.guest_protocol.request_records import (
     BINARY_FRAGMENT,
     BODY_CHUNK,
     FLOW_CONTROL_WINDOW_BYTES,

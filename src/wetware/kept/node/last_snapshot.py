@@ -13,7 +13,7 @@ from wetware.sandbox.replies import encode_request
 from wetware.sandbox.snapshots.saved import SessionLimits
 
 if TYPE_CHECKING:
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.host.process import Process
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
 

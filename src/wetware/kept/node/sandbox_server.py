@@ -10,10 +10,10 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.plain_steps import decoding, encoding
-from wetware.base.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
+from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES, MAX_VALUE_BYTES
 from wetware.base.steps import Place, in_steps
 from wetware.base.uninterrupted import uninterrupted
+from wetware.base.values.plain_steps import decoding, encoding
 from wetware.capnp import to_dict
 from wetware.capnp.rpc.large_calls import build_for, read_for
 from wetware.capnp.rpc.membrane import methods

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
 from wetware.base.backoff import ExponentialBackoff
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.metrics import Metric
 from wetware.errors import BrokenError, LocalError

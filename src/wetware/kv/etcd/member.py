@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from wetware.base.extras import extra_command
+from wetware.base.distribution.extras import extra_command
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError
 

@@ -13,8 +13,8 @@ import asyncio
 import hashlib
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import decoding
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import decoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.errors import LocalError
 from wetware.leashes.approvals.question import Question

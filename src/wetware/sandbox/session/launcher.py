@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.errors import BrokenError, LocalError
 from wetware.host.installed_code import compile_ahead
 from wetware.host.process import Process
@@ -37,8 +37,8 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.limit_table import LimitSpec
-    from wetware.base.snippet_request import Request
     from wetware.sandbox.core.losses import Loss
     from wetware.sandbox.installer import Installer
     from wetware.sandbox.snapshots.saved import Start

@@ -41,7 +41,7 @@ from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, kept_in
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
 
 __all__ = ["SessionOwner"]

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Protocol, cast
 
-from wetware.base.installation import mentions_pip
+from wetware.base.guest_protocol.installation import mentions_pip
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, SandboxBusyError, WetwareError
@@ -35,7 +35,7 @@ from wetware.sandbox.tracing import traced_snippet
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.host.process import Process
     from wetware.sandbox.call_places import CallPlace
     from wetware.sandbox.connection import Connection

@@ -24,7 +24,7 @@ from wetware.sandbox.session.module_links import LinkWait, StillCompilingError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.base.snippet_request import Request
+    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.sandbox.result import Result
     from wetware.sandbox.session.owner import SessionOwner
     from wetware.sandbox.session.running_interpreter import RunningInterpreter

@@ -23,7 +23,7 @@ from itertools import compress, zip_longest
 from operator import is_not
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.files.saved_files import CHUNK_BYTES, SavedFiles, SavedNode
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import wasteful_files

@@ -28,8 +28,8 @@ from dataclasses import dataclass
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import directory_lock, lock
-from wetware.base.secret_files import write_private
+from wetware.base.system.locks import directory_lock, lock
+from wetware.base.system.secret_files import write_private
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.name_index import NameIndex
 from wetware.sandbox.snapshots.saved import NameInUseError

@@ -25,7 +25,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
-from wetware.base.linux import fill_holes, memfd_create
+from wetware.base.system.linux import fill_holes, memfd_create
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of

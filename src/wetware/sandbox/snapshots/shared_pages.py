@@ -23,7 +23,7 @@ from collections import OrderedDict
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create
+from wetware.base.system.linux import memfd_create
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory.memory_image import PageRun
 

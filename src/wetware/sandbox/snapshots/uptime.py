@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Final
 
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.errors import LocalError
 
 __all__ = ["uptime"]

@@ -13,7 +13,7 @@ import json
 import os
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 
 if TYPE_CHECKING:

@@ -27,8 +27,8 @@ import shutil
 import threading
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import lock
-from wetware.base.secret_files import write_private
+from wetware.base.system.locks import lock
+from wetware.base.system.secret_files import write_private
 from wetware.errors import LimitError, RemoteError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of

@@ -18,7 +18,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from wetware.base.host_paths import open_host_path, resolve_host_path
+from wetware.base.system.host_paths import open_host_path, resolve_host_path
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.incoming import checked_pieces

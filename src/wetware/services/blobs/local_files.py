@@ -25,8 +25,8 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.host_paths import open_host_path, open_without_links, resolve_host_path
-from wetware.base.private_paths import check_grantable
+from wetware.base.system.host_paths import open_host_path, open_without_links, resolve_host_path
+from wetware.base.system.private_paths import check_grantable
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (

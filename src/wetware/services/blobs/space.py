@@ -29,7 +29,7 @@ from collections import Counter
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import lock
+from wetware.base.system.locks import lock
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid

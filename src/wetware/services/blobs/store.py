@@ -32,9 +32,9 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import directory_lock
-from wetware.base.private_directory import private_directory
-from wetware.base.secret_files import write_private
+from wetware.base.system.locks import directory_lock
+from wetware.base.system.private_directory import private_directory
+from wetware.base.system.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.services.blobs.core.access import LEGACY_HOLD, NODE_PRINCIPAL, BlobReadAccess, Hold, Principal

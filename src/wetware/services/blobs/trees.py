@@ -16,7 +16,7 @@ import secrets
 import shutil
 from typing import TYPE_CHECKING, Self
 
-from wetware.base.locks import lock_shared
+from wetware.base.system.locks import lock_shared
 from wetware.errors import LocalError
 from wetware.services.blobs.store import NoBlobError
 

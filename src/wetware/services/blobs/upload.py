@@ -12,7 +12,7 @@ import shutil
 import threading
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import lock
+from wetware.base.system.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of

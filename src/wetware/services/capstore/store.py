@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
-from wetware.spawn.exports import Proxy
+from wetware.spawn.calls.exports import Proxy
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:

@@ -23,10 +23,10 @@ import contextlib
 import random
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
 
-from wetware.base import plain_data
-from wetware.base.declared_fields import declared_for
 from wetware.base.typed_values.envelope import Typed, opened
 from wetware.base.typed_values.packing import pack
+from wetware.base.values import plain_data
+from wetware.base.values.declared_fields import declared_for
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.wire.reader import StructReader
@@ -35,8 +35,8 @@ from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
 from wetware.services.channels.server import CHANNELS_GRANT, CLOSED_MESSAGE, new_channel
 from wetware.spawn.arguments import check_values
-from wetware.spawn.handles import BUILDERS, Arrival
-from wetware.spawn.received_values import as_declared, received
+from wetware.spawn.calls.handles import BUILDERS, Arrival
+from wetware.spawn.calls.received_values import as_declared, received
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

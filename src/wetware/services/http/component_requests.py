@@ -14,7 +14,7 @@ import contextlib
 import struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.request_records import MAX_CHUNK_BYTES
+from wetware.base.guest_protocol.request_records import MAX_CHUNK_BYTES
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.schema.tcp_capnp import ByteSource_Server
 from wetware.services.http.core.requests import body_length, check_header_sizes

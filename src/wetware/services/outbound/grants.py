@@ -60,7 +60,7 @@ def with_network_capabilities(
     """
     held: dict[str, Client | Server] = {}
     if capabilities:
-        from wetware.spawn.host_objects import as_capability
+        from wetware.spawn.calls.host_objects import as_capability
 
         held = {name: as_capability(given) for name, given in capabilities.items()}
     if http is not None:

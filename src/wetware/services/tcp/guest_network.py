@@ -26,7 +26,7 @@ from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.tls_protocol import CONFIRMS_TLS, RELAYS_TLS, YES_ADDRESS
+from wetware.base.guest_protocol.tls_protocol import CONFIRMS_TLS, RELAYS_TLS, YES_ADDRESS
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
 from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError

@@ -1,4 +1,4 @@
-"""Relays between a guest's frames (`base/tls_protocol.py`) and TLS on a `Connection` capability.
+"""Relays between a guest's frames (`guest_protocol/tls_protocol.py`) and TLS on a `Connection` capability.
 
 Invariants:
 
@@ -18,7 +18,7 @@ import ssl
 import traceback
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
+from wetware.base.guest_protocol.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
 from wetware.services.tcp.tls_settings import TlsSettings
 
 if TYPE_CHECKING:

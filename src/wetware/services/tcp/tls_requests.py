@@ -1,4 +1,4 @@
-"""Recognizes a guest's requests for TLS (`base/tls_protocol.py`). Each announcement is valid once."""
+"""Recognizes a guest's requests for TLS (`tls_protocol.py`). Each announcement is valid once."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 import threading
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.tls_protocol import ANNOUNCEMENT_SUFFIX, REQUEST, REQUEST_METHOD, WORD_LENGTH
+from wetware.base.guest_protocol.tls_protocol import ANNOUNCEMENT_SUFFIX, REQUEST, REQUEST_METHOD, WORD_LENGTH
 
 if TYPE_CHECKING:
     from wetware.services.tcp.channel_stream import ChannelStream

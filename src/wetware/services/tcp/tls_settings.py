@@ -19,7 +19,7 @@ import ssl
 import time
 from typing import Final, NamedTuple
 
-from wetware.base.scratch import scratch_path
+from wetware.base.system.scratch import scratch_path
 from wetware.services.outbound.trusted_roots import load_node_roots
 
 __all__ = ["TlsSettings"]

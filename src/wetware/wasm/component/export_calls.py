@@ -17,8 +17,8 @@ import struct
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import plain_data
 from wetware.base.units import format_size
+from wetware.base.values import plain_data
 from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import IMPORT_RESULT
 from wetware.wasm.component.plain_values import (

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import plain_data
 from wetware.base.units import format_size
+from wetware.base.values import plain_data
 from wetware.wasm.component.hostcall import BLOCKED, IMPORT_RESULT, ComponentFunction
 from wetware.wasm.component.linkage import capability_name
 from wetware.wasm.component.plain_values import (

@@ -23,7 +23,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import SHARED_OFFSET
+from wetware.base.guest_protocol.process_calls import SHARED_OFFSET
 from wetware.wasm.component.handles import MAX_HANDLE_NUMBER
 from wetware.wasm.component.hostcall import MemoryFunction
 from wetware.wasm.component.libc_corrections import RESOURCE_DROP_PREFIX, is_libc

@@ -17,7 +17,7 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import SHARED_OFFSET, SHARED_OFFSET_SHIFT
+from wetware.base.guest_protocol.process_calls import SHARED_OFFSET, SHARED_OFFSET_SHIFT
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, OWNED_FLAG, PERMISSION_BITS_TAG

@@ -1,4 +1,4 @@
-"""Converts between plain data (`base/plain_data.py`) and the values of a component's own types.
+"""Converts between plain data (`base/values/plain_data.py`) and the values of a component's own types.
 
 Invariants:
 
@@ -11,10 +11,10 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import count_values, decoding
 from wetware.base.steps import finish
 from wetware.base.units import format_size
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import count_values, decoding
 from wetware.process.reasons import Trapped
 from wetware.wasm.unsafe.values import TooLongError
 from wetware.wasm.value_types import MAX_VALUE_BYTES, content_cost

@@ -20,7 +20,7 @@ import threading
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import append_to_file
+from wetware.base.system.linux import append_to_file
 from wetware.errors import InternalError, LocalError
 from wetware.wasm.files.confined_paths import encode_path, open_beneath, split_entry
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES

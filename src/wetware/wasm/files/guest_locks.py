@@ -12,7 +12,7 @@ import os
 import stat
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
+from wetware.base.system.range_locks import F_OFD_GETLK, F_OFD_SETLK, range_lock_request
 from wetware.wasm.files.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError, as_file_error
 
 if TYPE_CHECKING:
@@ -59,8 +59,8 @@ class GuestLocks:
 
     def lock_range(self, file: HostFile, kind: int, start: int, length: int) -> None:
         """Lock or unlock bytes like `F_SETLK`. Length 0 means an unbounded range. Raises `FileError`."""
-        # A real lock would make the directory private (`base/private_paths.py`), and block others' grants.
-        # None is needed: nobody can open a directory for writing, and so take a conflicting lock.
+        # A real lock would make the directory private (`base/system/private_paths.py`), and block others'
+        # grants. None is needed: nobody can open a directory for writing, and so take a conflicting lock.
         if kind == READ_LOCK and not file.writes and stat.S_ISDIR(os.fstat(file.descriptor).st_mode):
             return
         holder = self._range_holders.setdefault((file.user, file.number), file)

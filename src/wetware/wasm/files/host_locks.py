@@ -26,7 +26,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.range_locks import (
+from wetware.base.system.range_locks import (
     F_OFD_SETLK,
     READ_LOCK,
     UNLOCKED,

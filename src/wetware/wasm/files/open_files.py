@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from wetware.base.process_calls import is_shared_offset
+from wetware.base.guest_protocol.process_calls import is_shared_offset
 from wetware.wasm.files.file_nodes import STANDARD_DEVICES
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError

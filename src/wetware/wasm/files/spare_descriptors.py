@@ -20,7 +20,7 @@ import os
 import threading
 from typing import Final
 
-from wetware.base.range_locks import F_OFD_SETLK, UNLOCKED, range_lock_request
+from wetware.base.system.range_locks import F_OFD_SETLK, UNLOCKED, range_lock_request
 from wetware.wasm.files.host_locks import HOST_LOCKS, is_locked, reopen
 from wetware.wasm.files.kernel_stat import file_number
 

@@ -28,7 +28,7 @@ import socket
 import sys
 from typing import TYPE_CHECKING
 
-from wetware.base.linux import die_with_parent, pidfd_open
+from wetware.base.system.linux import die_with_parent, pidfd_open
 from wetware.errors import LocalError
 from wetware.wasm.isolation.records import FORK_FOR_COMPONENTS, PRELOAD, STILL_RUNNING, WORKER_STATUS_RECORD
 

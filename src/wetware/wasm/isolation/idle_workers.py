@@ -21,7 +21,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 from wetware.wasm.isolation.confinement import MAX_REUSED_CPU_SECONDS
 
 if TYPE_CHECKING:

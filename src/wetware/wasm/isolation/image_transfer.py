@@ -14,7 +14,7 @@ import os
 import struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create, seal_content, seal_size
+from wetware.base.system.linux import memfd_create, seal_content, seal_size
 from wetware.errors import LocalError
 from wetware.wasm.loading.types import PAGE_SIZE
 from wetware.wasm.memory.dirty_pages import OwnedFile

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.base.installation import INSTALLER_NAME
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.wasm.sandbox_access import CHUNK_BYTES
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ import struct
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create, seal_content
+from wetware.base.system.linux import memfd_create, seal_content
 from wetware.wasm.files.file_nodes import PROGRAM_FILES_SPACE, PROGRAM_MTIME_NS, Node
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.program_files import ProgramFiles

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-from wetware.base.range_locks import F_OFD_GETLK, F_OFD_SETLK
+from wetware.base.system.range_locks import F_OFD_GETLK, F_OFD_SETLK
 
 __all__ = [
     "MACHINE",

@@ -10,7 +10,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Final, Literal
 
-from wetware.base.linux import pidfd_send_signal
+from wetware.base.system.linux import pidfd_send_signal
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode

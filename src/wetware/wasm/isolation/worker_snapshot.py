@@ -20,7 +20,7 @@ import os
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.linux import memfd_create, seal_size
+from wetware.base.system.linux import memfd_create, seal_size
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.files.saved_files import NO_FILES, SavedFiles
 from wetware.wasm.isolation import messages

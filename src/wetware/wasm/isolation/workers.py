@@ -23,7 +23,7 @@ from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.linux import memfd_create, pidfd_open
+from wetware.base.system.linux import memfd_create, pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.helper_process import start_helper

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
-from wetware.base.library_names import exact_library_name
+from wetware.base.guest_protocol.library_names import exact_library_name
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.emscripten import SAME, redirect_to_translations

@@ -6,7 +6,7 @@ Invariants:
    it.
 2. Entries are native code, so one is used only if its keyed BLAKE3 MAC matches. The key is a per-user secret
    in this directory, which is checked at startup (`private_directory.py`). Files have mode 0600. Only this
-   class writes there: the directory cannot be granted to programs (`base/private_paths.py`).
+   class writes there: the directory cannot be granted to programs (`base/system/private_paths.py`).
 3. Entries are written by rename and removed by unlink, never truncated, because a running process may have
    them mapped. Any number of processes may share the directory; the last writer of an entry wins.
 4. A corrupt entry is removed with a warning, and counts as a miss. The cache never causes a failure: a
@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from blake3 import blake3
 
-from wetware.base.private_directory import (
+from wetware.base.system.private_directory import (
     cache_root,
     directory_secret,
     in_private_volume,
@@ -164,7 +164,7 @@ class CompiledCache:
         with contextlib.suppress(LocalError):
             if not secret_path(self.directory).exists():
                 private_directory(self.directory)
-                from wetware.base.secret_files import write_private
+                from wetware.base.system.secret_files import write_private
 
                 write_private(secret_path(self.directory), self._secret, replace=False)
             self._secret = directory_secret(self.directory)

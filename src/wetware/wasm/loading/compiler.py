@@ -27,8 +27,8 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, ClassVar, Final, TypeVar, cast
 
-from wetware.base.locks import lock
-from wetware.base.private_directory import UnsafeDirectoryError
+from wetware.base.system.locks import lock
+from wetware.base.system.private_directory import UnsafeDirectoryError
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError
 from wetware.wasm.engine import Component, Engine, InvalidModuleError, Module, configuration
@@ -156,7 +156,7 @@ class Compiler:
             )
             if (kept := await asyncio.to_thread(cache.load, key, read_result)) is not None:
                 return cast("_T", kept)
-        from wetware.base.scratch import scratch_path
+        from wetware.base.system.scratch import scratch_path
 
         current_turn()  # before the arguments are copied
         with scratch_path() as scratch:
@@ -352,7 +352,7 @@ class Compiler:
         worker: bool,
         code_bytes: int,
     ) -> _Code:
-        from wetware.base.scratch import scratch_path
+        from wetware.base.system.scratch import scratch_path
         from wetware.wasm.loading import compiling
 
         _report_replaced_library()
@@ -497,7 +497,7 @@ def _charge(turn: Turn, seconds: float, output: Path, allowance: CompileLimits) 
 
 def sealed_file(content: bytes) -> IO[bytes]:
     """Return an in-memory file that cannot be changed, not even by reopening it through `/proc/self/fd`."""
-    from wetware.base.linux import memfd_create, seal_content
+    from wetware.base.system.linux import memfd_create, seal_content
 
     with os.fdopen(memfd_create("ww-code", sealable=True), "wb") as file:
         file.write(content)

@@ -31,7 +31,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.scratch import scratch_file
+from wetware.base.system.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.wasm.engine import InvalidModuleError, compiler_message

@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
-from wetware.base.host_paths import open_host_path
+from wetware.base.system.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError, NotRunnableError

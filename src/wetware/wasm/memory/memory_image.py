@@ -21,7 +21,7 @@ import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
-from wetware.base.linux import memfd_create, seal_content
+from wetware.base.system.linux import memfd_create, seal_content
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.unsafe.memory import CopyPlan, FilePart, Mapping, Region, write_to_file
 

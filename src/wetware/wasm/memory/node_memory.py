@@ -24,7 +24,7 @@ import os
 import threading
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.base.control_groups import memory_limits
+from wetware.base.system.control_groups import memory_limits
 from wetware.base.units import format_size
 from wetware.errors import LimitError
 from wetware.process.budget import charge_cpu, charge_memory

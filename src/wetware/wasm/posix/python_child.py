@@ -15,8 +15,8 @@ import posixpath
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND
 from wetware.base.hash_seed import SEED_VARIABLE, SEED_WARNING, asks_for_hash_seed
-from wetware.base.process_calls import RUN_AS_COMMAND
 from wetware.errors import LocalError
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
 from wetware.wasm.files.file_types import FileError

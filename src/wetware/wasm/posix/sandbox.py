@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.snippet_request import FILES_VARIABLE
+from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
 from wetware.wasm.files.file_types import FileError

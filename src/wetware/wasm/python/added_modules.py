@@ -21,7 +21,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.library_names import exact_library_name
+from wetware.base.guest_protocol.library_names import exact_library_name
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError
 from wetware.wasm.component.index_spaces import UnknownDefinitionError

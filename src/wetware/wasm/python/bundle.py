@@ -19,14 +19,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.host_paths import (
+from wetware.base.system.host_paths import (
     check_links,
     open_host_path,
     open_without_links,
     resolve_host_path,
     trace_links,
 )
-from wetware.base.private_paths import find_private
+from wetware.base.system.private_paths import find_private
 from wetware.base.text import strip_bom
 from wetware.base.zip_archive import zip_archive
 from wetware.errors import LimitError, LocalError, WetwareError

@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable
 from typing import Final, TypeVar
 
-from wetware.base.package_extras import COMPRESSION
+from wetware.base.distribution.package_extras import COMPRESSION
 
 __all__ = ["mentions_compression", "with_compression"]
 

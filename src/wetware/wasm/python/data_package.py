@@ -24,7 +24,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import prebuilt
+from wetware.base.distribution import prebuilt
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

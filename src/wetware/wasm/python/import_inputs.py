@@ -10,8 +10,8 @@ import posixpath
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.job_protocol import JOB_INFO_VARIABLE
-from wetware.base.snippet_request import FILES_VARIABLE, JOB_VARIABLE, top_entry
+from wetware.base.guest_protocol.job_protocol import JOB_INFO_VARIABLE
+from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE, top_entry
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -13,7 +13,7 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
-from wetware.base.private_paths import scratch_folder
+from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
 

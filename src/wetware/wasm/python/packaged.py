@@ -16,8 +16,8 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from wetware.base.package_extras import COMPRESSION
-from wetware.base.private_paths import scratch_folder
+from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.system.private_paths import scratch_folder
 from wetware.wasm.engine import CODE_SUFFIX, Component, Engine, Module
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.preparation import prepare

@@ -28,8 +28,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
-from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
-from wetware.base.private_paths import scratch_folder
+from wetware.base.system.private_directory import UnsafeDirectoryError, cache_root, private_directory
+from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm.memory.image_memory import MemoryImage, idle_memory_of

@@ -26,7 +26,7 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
-from wetware.base.installation import SHIPPED_WHEELS
+from wetware.base.guest_protocol.installation import SHIPPED_WHEELS
 from wetware.base.records import record
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import ComponentProgramBase

@@ -26,11 +26,11 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
-from wetware.base.installing import install_command
-from wetware.base.locks import lock
-from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory
-from wetware.base.private_paths import scratch_folder
-from wetware.base.scratch import scratch_file
+from wetware.base.distribution.installing import install_command
+from wetware.base.system.locks import lock
+from wetware.base.system.private_directory import UnsafeDirectoryError, cache_root, private_directory
+from wetware.base.system.private_paths import scratch_folder
+from wetware.base.system.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.wasm.component.linkage import check_import_types

@@ -31,9 +31,9 @@ import json
 from base64 import b64decode, b64encode
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
-from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.files.file_tree import SavedFile
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits

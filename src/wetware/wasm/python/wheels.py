@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.installation import WASI_PLATFORM_TAGS
+from wetware.base.guest_protocol.installation import WASI_PLATFORM_TAGS
 from wetware.errors import LimitError, WetwareError
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name

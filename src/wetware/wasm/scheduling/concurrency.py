@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 
 __all__ = ["CONCURRENT_RUNS"]
 

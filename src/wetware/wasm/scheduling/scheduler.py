@@ -27,7 +27,7 @@ from itertools import compress
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.process.states import Activity

@@ -21,8 +21,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.base.host_paths import open_host_path
 from wetware.base.lines import lines
+from wetware.base.system.host_paths import open_host_path
 from wetware.errors import LocalError
 from wetware.wasm.buffers import copy_range
 from wetware.wasm.event_loop import is_running, running_loop

@@ -11,8 +11,8 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from wetware.base.host_paths import check_links, mark_writable, open_without_links, trace_links
 from wetware.base.records import record
+from wetware.base.system.host_paths import check_links, mark_writable, open_without_links, trace_links
 from wetware.errors import LocalError
 from wetware.wasm.engine_library import current_library
 

@@ -23,7 +23,7 @@ from contextlib import nullcontext
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
-from wetware.base.process_calls import is_shared_offset
+from wetware.base.guest_protocol.process_calls import is_shared_offset
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.files.open_files import Descriptor

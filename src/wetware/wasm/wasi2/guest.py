@@ -12,7 +12,7 @@ import posixpath
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
-from wetware.base.snippet_request import STDIN_PATH
+from wetware.base.guest_protocol.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.deferred_warnings import print_warnings

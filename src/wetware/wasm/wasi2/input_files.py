@@ -12,8 +12,8 @@ import contextlib
 import posixpath
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.data_file_names import DATA_FILE_PREFIX
-from wetware.base.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
+from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
 from wetware.wasm.buffers import CHUNK_BYTES, Chunks
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError

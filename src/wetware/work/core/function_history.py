@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.work.core.records import Record, ignoring_damage
 

@@ -61,7 +61,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import Any, Final, Self
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import Version
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit

@@ -33,7 +33,7 @@ from dataclasses import dataclass, field, fields, replace
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.base.versions import (
     CURRENT_VERSION,
     UNMARKED_VERSION,

@@ -12,7 +12,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.backoff import exponential_delay
-from wetware.base.job_protocol import (
+from wetware.base.guest_protocol.job_protocol import (
     FAIL_EXIT_CODE,
     FAIL_LINE,
     RETRY_EXIT_CODE,

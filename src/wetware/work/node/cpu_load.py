@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Final
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 
 __all__ = ["CPU_SAMPLE_SECONDS", "CpuLoad"]
 

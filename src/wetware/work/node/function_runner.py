@@ -22,7 +22,7 @@ from dataclasses import replace
 from itertools import starmap
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from wetware.base.cpus import usable_cpus
+from wetware.base.system.cpus import usable_cpus
 from wetware.base.versions import TooNewError
 from wetware.errors import NodeLostError, WetwareError
 from wetware.process.reasons import Limit, Trapped

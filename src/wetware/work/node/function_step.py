@@ -16,9 +16,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.backoff import exponential_delay
-from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.envelope import opened
+from wetware.base.values.plain_steps import decoding
 from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped

@@ -11,7 +11,7 @@ import logging
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.base import plain_data
+from wetware.base.values import plain_data
 from wetware.errors import LocalError
 from wetware.pool.core.placement import Condition, is_eligible
 from wetware.work.core.function_history import FunctionEvent, History

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from wetware.errors import LocalError
 from wetware.sandbox.replies import served_account
 from wetware.services.blobs.client import blobs_of
-from wetware.spawn.host_objects import exported
+from wetware.spawn.calls.host_objects import exported
 from wetware.work.access import VersionedStore, require_version
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.functions import Functions

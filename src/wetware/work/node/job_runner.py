@@ -16,12 +16,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from wetware.base.cpus import usable_cpus
-from wetware.base.job_protocol import JOB_INFO_VARIABLE
-from wetware.base.plain_steps import decoding
-from wetware.base.private_paths import scratch_folder
-from wetware.base.snippet_request import JOB_VARIABLE
+from wetware.base.guest_protocol.job_protocol import JOB_INFO_VARIABLE
+from wetware.base.guest_protocol.snippet_request import JOB_VARIABLE
 from wetware.base.steps import in_steps
+from wetware.base.system.cpus import usable_cpus
+from wetware.base.system.private_paths import scratch_folder
+from wetware.base.values.plain_steps import decoding
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing

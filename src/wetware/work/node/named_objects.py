@@ -13,10 +13,10 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base import plain_data
-from wetware.base.plain_steps import decoding
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.calls import take_shape
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import decoding
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.exceptions import FailedError
@@ -28,8 +28,8 @@ from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.server import CapStoreServer
 from wetware.services.capstore.shared_names import WORKER_STOPPING
 from wetware.services.capstore.store import store_of
-from wetware.spawn.handles import take_places
-from wetware.spawn.host_objects import MAX_ARGUMENT_BYTES
+from wetware.spawn.calls.handles import take_places
+from wetware.spawn.calls.host_objects import MAX_ARGUMENT_BYTES
 from wetware.work.core.waiting import WaitingError
 
 if TYPE_CHECKING:

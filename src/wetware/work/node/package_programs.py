@@ -25,7 +25,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.secret_files import write_private
+from wetware.base.system.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
 from wetware.packages.findings import Finding, Kind

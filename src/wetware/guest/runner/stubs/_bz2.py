@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from io import UnsupportedOperation  # an OSError, like the error for corrupt data
 
-from wetware.base.package_extras import extra_advice
+from wetware.base.distribution.package_extras import extra_advice
 
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from wetware.base.package_extras import extra_advice
+from wetware.base.distribution.package_extras import extra_advice
 
 _UNSUPPORTED_MESSAGE = (
     "a guest has no xz (LZMA): use gzip or zlib, or add the package wetware-compression "

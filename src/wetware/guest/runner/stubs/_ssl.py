@@ -14,7 +14,7 @@ import socket
 import weakref
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from wetware.base.tls_protocol import RELAYS_TLS
+from wetware.base.guest_protocol.tls_protocol import RELAYS_TLS
 
 if TYPE_CHECKING:
     from collections.abc import Callable

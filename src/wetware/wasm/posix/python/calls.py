@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.process_calls import Operation
+from wetware.base.guest_protocol.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.files.file_types import FileError

@@ -11,7 +11,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING
 
-from wetware.base.process_calls import PASSED_PORT
+from wetware.base.guest_protocol.process_calls import PASSED_PORT
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.descriptions import Description

@@ -13,7 +13,7 @@ import errno
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.base.request_records import MAX_CHUNK_BYTES
+from wetware.base.guest_protocol.request_records import MAX_CHUNK_BYTES
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi.abi import FILETYPE_UNKNOWN
 from wetware.wasm.wasi2.http.fields import FAILED, OK, Fields, Result

@@ -1,4 +1,4 @@
-"""The one request that an instance of a component serves, over a site's records (`base/request_records.py`).
+"""The one request that an instance of a component serves, over a site's records (`request_records.py`).
 
 Invariants:
 
@@ -16,7 +16,7 @@ import marshal
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base import request_records as records
+from wetware.base.guest_protocol import request_records as records
 from wetware.process.reasons import Exited, ExitReason, Trapped
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.traps import EndOfProcess

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.request_records import MAX_CHUNK_BYTES
+from wetware.base.guest_protocol.request_records import MAX_CHUNK_BYTES
 from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi2.http import exchange_records as records

@@ -1,0 +1,1 @@
+"""How wetware is built and installed: its commit, its compiled modules, and its extras."""

@@ -1,0 +1,1 @@
+"""The host's operating system: private files and directories, locks, CPUs and local commands."""

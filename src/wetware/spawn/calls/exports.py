@@ -1,0 +1,387 @@
+"""The proxies through which Python code calls a Python object, or a component's exported functions."""
+
+from __future__ import annotations
+
+import asyncio
+import enum
+import inspect
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast
+
+from wetware.base.in_guest import IS_GUEST
+from wetware.base.steps import finish
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained, typed_call_data
+from wetware.base.typed_values.envelope import opened
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import decoding
+from wetware.base.values.plain_values import to_sendable
+from wetware.capnp.client import Client, hook_of, resolved
+from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of exported objects
+from wetware.capnp.rpc.core.local import LocalCap
+from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.capnp.rpc.large_calls import in_steps_for
+from wetware.errors import ClosedError, LocalError, RemoteError, TypedValueError
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.arguments import check_values
+from wetware.spawn.calls.call_errors import (
+    RefusedHandleError,
+    builtin_error,
+    checked_errors,
+    listed_class,
+    not_an_object,
+    rebuilding,
+)
+from wetware.spawn.calls.generators import CLOSE, GENERATOR_TYPES, NEXT_ITEM
+from wetware.spawn.calls.handles import (
+    BUILDERS,
+    HAS_HANDLES,
+    NEEDS_HINT,
+    PLACES_KEY,
+    Conventions,
+    capabilities_of,
+    receiving_handles,
+    split_handles,
+)
+from wetware.spawn.calls.host_objects import exported, exported_generator
+from wetware.spawn.calls.proxy_method import method_of
+from wetware.spawn.calls.received_values import receiving
+from wetware.spawn.calls.typed import converting_each
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Collection, Coroutine, Mapping, Sequence
+
+    from wetware.base.steps import Steps
+    from wetware.base.typed_values.envelope import Typed
+    from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
+    from wetware.spawn.calls.handles import Arrival
+
+    class Function(Protocol):
+        def __call__(self, *args: object, **named: object) -> Awaitable[object]: ...
+
+    class Route(Protocol):
+        def __call__(
+            self, target: Proxy, method: str, /, *args: object, **named: object
+        ) -> Coroutine[object, object, object]: ...
+
+    class Reply(Protocol):
+        @property
+        def result(self) -> bytes | memoryview: ...
+        @property
+        def raised(self) -> str: ...
+        @property
+        def message(self) -> str: ...
+        @property
+        def handles(self) -> Sequence[Client]: ...
+
+
+__all__ = ["ROUTE", "Exports", "LocalExports", "PlainClient", "Proxy", "Stream"]
+__all__ += ["call_over_rpc", "conventions_now", "encode_call", "outcome_of"]
+
+_NO_CONVENTIONS: Final = Conventions()
+_TYPED_CONVENTIONS: Final = Conventions(typed=True)
+
+
+class Proxy(Client):
+    """A handle for a function or an object of any process. Its calls must be awaited: `await room.say("hi")`.
+
+    `process.capability()`, `cap_store.get` and calls return proxies. As the type hint of a host function's
+    parameter, this class lets callers pass a handle (`docs/reference/handles.md`).
+
+    Args:
+        handle: Another proxy, whose options are the defaults, or a leash, an exported object, or a client or
+            server of a schema.
+        typed: Whether values keep their types, as for a run.
+        errors: The exception classes that keep their class and fields, if the callee lists them too.
+    """
+
+    __slots__ = ("_conventions", "_loop")
+
+    _handle_kind = "object"
+
+    def __init__(
+        self, handle: object, *, typed: Typed = None, errors: Collection[type[Exception]] | None = None
+    ) -> None:
+        super().__init__(hook_of(handle))
+        self._conventions = _NO_CONVENTIONS
+        self._loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - documented
+        if isinstance(handle, Proxy):
+            self._conventions = handle._conventions  # noqa: SLF001 - of this class
+            self._loop = handle._loop  # noqa: SLF001 - as above
+        if typed is not None:
+            check_values({"typed": typed})
+            self._conventions = self._conventions._replace(typed=typed)
+        if errors is not None:
+            self._conventions = self._conventions._replace(errors=checked_errors(errors))
+
+    def __getattr__(self, name: str) -> Function:
+        if name.startswith("_"):
+            raise AttributeError(f"a capability has no attribute {name!r}")
+        return method_of(ROUTE[0], self, name)
+
+    async def __call__(self, /, *args: object, **named: object) -> object:
+        return await ROUTE[0](self, "", *args, **named)
+
+    def _other_loop(self) -> asyncio.AbstractEventLoop | None:
+        """Return the capability's event loop if that runs in another thread. Only it may use the hook."""
+        loop = self._loop
+        return None if loop is asyncio.get_running_loop() or loop is None or not loop.is_running() else loop
+
+    async def _find_capability(self) -> Client:
+        if self._other_loop() is not None:
+            raise LocalError(
+                "cannot send a proxy of another event loop: send `exported` functions that call it, or use "
+                "one client for both"
+            )
+        return self
+
+
+PlainClient = Proxy
+"""The former name of `Proxy`."""
+
+
+class Exports(HostObject, Proxy):
+    """A capability whose methods are the functions that a component exports: `await cart.add(40, 2)`.
+
+    `process.capability()` returns it. It can be granted, leashed and stored like any other capability.
+    Arguments and results are plain data (`docs/reference/components.md`).
+
+    A call raises:
+        AttributeError: There is no such function.
+        TypeError: The arguments do not match the function's type, or are too large.
+        ValueError: The function has returned an error.
+        PermissionError: A leash has refused the call.
+        RemoteError: The process has ended, or its result is too large.
+    """
+
+    __slots__ = ()
+
+    @property
+    def call(self) -> Function:  # type: ignore[override]  # the schema's method would hide this export
+        """The exported function `call`."""
+        return partial(ROUTE[0], self, "call")
+
+
+class _Reading(enum.Enum):
+    OPEN = enum.auto()
+    ENDED = enum.auto()
+    FAILED = enum.auto()
+
+
+class Stream:
+    """The items of a generator in any process: `async for line in await seat.history()`.
+
+    The generator runs only while an item is awaited, and is closed when its stream is dropped. Its exception
+    is raised here. After an exception or a cancelled read, an item may be missing, so further reads raise
+    `ClosedError`.
+    """
+
+    __slots__ = ("__weakref__", "_hints", "_state", "capability")
+
+    _handle_kind = "stream"
+
+    def __init__(self, source: Proxy, hints: Sequence[object] = ()) -> None:
+        self.capability = source
+        self._hints = hints  # those of a parameter's `AsyncIterator[…]`
+        self._state = _Reading.OPEN
+
+    def __aiter__(self) -> Stream:
+        return self
+
+    async def __anext__(self) -> object:
+        if self._state is _Reading.FAILED:
+            raise ClosedError("an earlier read of this stream has failed or was cancelled: request a new one")
+        if self._state is _Reading.OPEN:
+            try:
+                items = await self._read()
+            except BaseException:
+                self._end(_Reading.FAILED)
+                raise
+            if items:
+                return items[0]
+            self._end(_Reading.ENDED)
+        raise StopAsyncIteration
+
+    async def _read(self) -> list[object]:
+        source = self.capability
+        items = await ROUTE[0](source, NEXT_ITEM)
+        if not isinstance(items, list) or len(items) > 1:
+            raise RemoteError("this handle is not a stream: call it instead")
+        if not self._hints:
+            return items
+        steps = converting_each(items, self._hints, "an item of the stream")
+        return await in_steps_for(source._conventions, steps, 1)  # noqa: SLF001 - of this file
+
+    async def aclose(self) -> None:
+        """Close the generator, and wait until its `finally` blocks have run."""
+        if self._state is _Reading.OPEN:
+            source = self.capability
+            self._end(_Reading.ENDED)
+            await ROUTE[0](source, CLOSE)
+
+    def _end(self, state: _Reading) -> None:
+        self._state = state
+        self.capability = Proxy(None)
+
+    @property
+    def _conventions(self) -> Conventions:
+        return self.capability._conventions  # noqa: SLF001 - of this file
+
+    async def _find_capability(self) -> Client:
+        return await self.capability._find_capability()  # noqa: SLF001 - of this file
+
+    def __repr__(self) -> str:
+        return "<stream, which needs `async for`>"
+
+
+def _build_proxy(arrival: Arrival) -> Proxy:
+    made = Proxy(arrival.capability)
+    made._conventions = arrival.conventions  # noqa: SLF001 - of this file
+    return made
+
+
+BUILDERS["object"] = _build_proxy
+BUILDERS["stream"] = lambda arrival: Stream(_build_proxy(arrival), arrival.hints)
+
+
+class LocalExports(HostObject_Server):
+    """The server behind `Exports`. A client on its node needs no messages, which take much of the time."""
+
+    __slots__ = ()
+
+    def method_names(self) -> Collection[str]:
+        """Return the names of the functions."""
+        raise NotImplementedError
+
+    async def call_here(self, method: str, arguments: bytes) -> HostObject_CallResults_Fields:
+        """Like `call`, for a caller that holds this server itself, and not a leash or another proxy."""
+        raise NotImplementedError
+
+
+class _LocalReply(NamedTuple):
+    result: bytes | memoryview
+    raised: str
+    message: str
+    handles: Sequence[Client] = ()
+
+
+# --- a call ---
+def conventions_now(conventions: Conventions = _NO_CONVENTIONS) -> Conventions:
+    """Return the conventions of a call, with the option `typed` of the running snippet."""
+    if IN_TYPED_SNIPPET[0] and conventions.typed is None:
+        return _TYPED_CONVENTIONS if conventions is _NO_CONVENTIONS else conventions._replace(typed=True)
+    return conventions
+
+
+def encode_call(
+    args: Sequence[object], named: Mapping[str, object], conventions: Conventions
+) -> tuple[bytes, Sequence[object]]:
+    """Return the encoded arguments of a call, and their handles. Raises `LocalError`."""
+    try:
+        if conventions.typed:
+            return encode_typed_call(args, named), ()
+        return plain_data.encode_converted([args, named]), ()
+    except LocalError:  # only then is it worth looking for handles
+        pass
+    args = [_as_argument(each, conventions) for each in args]
+    named = {name: _as_argument(each, conventions) for name, each in named.items()}
+    converted = typed_call_data(args, named) if conventions.typed else to_sendable([args, named])
+    plain, places, handles = split_handles(cast("list[object]", converted))
+    cast("dict[object, object]", plain[1])[PLACES_KEY] = places
+    return plain_data.encode(plain), handles
+
+
+def _as_argument(value: object, conventions: Conventions) -> object:
+    """Export a function or a generator. Deeper in the arguments, it could be a record's private hook."""
+    if isinstance(value, GENERATOR_TYPES):
+        return exported_generator(value, None, conventions.errors)
+    is_function = inspect.isfunction(value) or inspect.ismethod(value) or inspect.isbuiltin(value)
+    return exported(value, errors=conventions.errors) if is_function or isinstance(value, partial) else value
+
+
+async def call_over_rpc(
+    target: Client, method: str, arguments: bytes, handles: Sequence[object], conventions: Conventions
+) -> Reply:
+    """Send an encoded call, and return its reply."""
+    end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
+    if type(end) is LocalCap and isinstance(end.server, LocalExports):
+        fields = await end.server.call_here(method, arguments)
+        result = cast("bytes", fields.get("result", b""))
+        reply: Reply = _LocalReply(result, fields.get("raised", ""), fields.get("message", ""))
+    else:
+        callee = HostObject(hook_of(target))
+        try:
+            if handles:
+                sent = cast("list[HostObject]", await capabilities_of(handles, conventions))
+                reply = await callee.call(method=method, arguments=arguments, handles=sent)
+            else:
+                reply = await callee.call(method=method, arguments=arguments)
+        except UnimplementedError as error:
+            raise not_an_object(error) from None
+    if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
+        raise RefusedHandleError(
+            "the receiver of this call cannot take a handle: it is a component, or it or a node on the way "
+            "needs wetware 0.4"
+        )
+    if handles and reply.raised == "TypeError" and NEEDS_HINT in reply.message:
+        raise RefusedHandleError(reply.message)
+    return reply
+
+
+async def outcome_of(reply: Reply, method: str, conventions: Conventions) -> object:
+    """Return the result in a reply, or raise its exception."""
+    raised = reply.raised
+    content = reply.result
+    if raised and not content:
+        raise builtin_error(raised, explained(reply.message))
+    if len(content) > conventions.max_reply_bytes:
+        raise RemoteError(
+            f"the result is larger than {conventions.max_reply_bytes} bytes as JSON: send parts"
+        )
+    steps = _reading(reply, bytes(content), conventions, is_extended=bool(raised))
+    try:
+        # A guest blocks only itself.
+        value = finish(steps) if IS_GUEST else await in_steps_for(conventions, steps, len(content))
+    except (TypeError, ValueError, RecursionError) as error:  # it must not pass for the function's own error
+        if IS_GUEST and isinstance(error, TypedValueError):  # such as for a missing library
+            raise
+        raise RemoteError(f"the result of {method or 'the function'} is invalid: {error!s:.200}") from None
+    if raised and raised != HAS_HANDLES:
+        try:
+            raise cast("Exception", value)
+        finally:
+            del value  # its traceback refers to this frame, and the cycle would keep the proxy alive
+    return value
+
+
+def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_extended: bool) -> Steps[object]:
+    """Return the result or the exception in a reply; `host_object.capnp` describes an extended one."""
+    value = plain_data.decode(content) if IS_GUEST else (yield from decoding(content))
+    kind = None
+    if is_extended:
+        match value:
+            case [str(name), _, places]:
+                kind = listed_class(name, conventions.errors)
+            case _:
+                raise ValueError("its reply is malformed")
+        if reply.raised != HAS_HANDLES and kind is None:
+            return builtin_error(reply.raised, reply.message)
+        yield from receiving_handles(value, places, reply.handles, conventions)
+        value = value[1]
+    if conventions.typed:
+        value = yield from receiving(opened(value), conventions.typed)
+    if kind is None or reply.raised == HAS_HANDLES:
+        return value
+    return (yield from rebuilding(kind, reply.message, value))
+
+
+async def _call(target: Proxy, method: str, /, *args: object, **named: object) -> object:
+    if (loop := target._other_loop()) is not None:  # noqa: SLF001 - of this file
+        call = _call(target, method, *args, **named)
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, loop))
+    conventions = target._conventions  # noqa: SLF001 - as above
+    reply = await call_over_rpc(target, method, *encode_call(args, named, conventions), conventions)
+    return await outcome_of(reply, method, conventions)
+
+
+ROUTE: Final[list[Route]] = [_call]
+"""The function that makes a proxy's calls. A guest has its own (`guest/host_objects.py`)."""

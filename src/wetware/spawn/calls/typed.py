@@ -1,0 +1,751 @@
+"""Validates plain-data arguments against a function's type hints, and converts them.
+
+Supported are `Any`, the plain data types, parameterised `list`, `tuple`, `set` and `dict`, unions, `Literal`,
+`TypedDict`, named tuples, and the types that `base/values/plain_values.py` converts, except images. A
+parameter without a type hint accepts anything. The work is divided into steps (`base/steps.py`), because the
+caller chooses its size.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import enum
+import inspect
+import logging
+import re
+import sys
+import types
+import typing
+from functools import lru_cache, partial
+from itertools import repeat
+from pathlib import PurePath, PurePosixPath
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+from wetware.base.steps import finish
+from wetware.base.typed_values.budget import Budget
+from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
+from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
+from wetware.base.values.declared_fields import (
+    Declared,
+    conversion_of,
+    declared_for,
+    fields_set,
+    hints_of,
+    is_excluded,
+    mentions,
+    sent_fields,
+    unaliased,
+    written_hints,
+)
+from wetware.base.values.plain_data import collision_counter
+from wetware.base.values.plain_values import to_sendable
+from wetware.spawn.calls.decorated import open_signature, supplied_names
+from wetware.spawn.calls.handles import NEEDS_HINT, handle_as
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+
+    from wetware.base.steps import Steps
+
+    Arguments = tuple[Sequence[Any], Mapping[str, Any]]
+
+__all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
+__all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
+__all__ += ["annotated_function", "converting_each", "signature_and_hints", "with_built_size"]
+
+
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
+_PLAIN_TYPES: Final = _SCALAR_TYPES | {list, dict, type(None)}
+_COLLECTION_TYPES: Final = (tuple, set, frozenset)
+_SCALARS_PER_VALUE: Final = 32
+"""So many scalars of the right type count as one value of a step."""
+_MAX_COLLISIONS_PER_ITEM: Final = 128
+_MAX_DECIMAL_DIGITS: Final = MAX_TEXT_LENGTH
+_BYTES_PER_BUILT_VALUE: Final = 256
+_MAX_TEXT_LENGTH: Final = 4096
+_MAX_MODEL_VALUES: Final = 1 << 14
+"""pydantic validates a model in one step, and may create an error for each of its values."""
+_CONVERTED_TYPES: Final = {
+    "datetime": ("date", "datetime", "time"),
+    "decimal": ("Decimal",),
+    "numpy": ("ndarray",),
+}
+"""By name, so that their modules need not be imported."""
+_PYDANTIC_SCALARS: Final = (
+    r"pydantic(\.v1)?\.networks\.\w+|pydantic\.types\.(Aware|Naive|Past|Future)Date(time)?"
+)
+"""The classes that pydantic may build from a scalar. Others import modules, or take any time or memory."""
+_PYDANTIC_NOTES: Final = (
+    r"annotated_types\..+|pydantic\.(v1\.)?(fields|_internal\._fields|functional_\w+|json_schema|networks)\..+"
+    r"|pydantic\.types\.(Strict|AllowInfNan|StringConstraints|UuidVersion|PathType|Encoded(Str|Bytes)|Tag)"
+)
+"""The same for the metadata of `Annotated`."""
+
+
+class ConstraintError(TypeError):
+    """A value has its declared type, but pydantic refuses it."""
+
+
+class _ModelPart(str):
+    """The name of a value that its model will validate. Validators must not run twice."""
+
+    __slots__ = ()
+
+
+class _BuiltValues(int):
+    """The work of a step that builds an object, which keeps about `_BYTES_PER_BUILT_VALUE` for each value."""
+
+
+class _SignatureAndHints(NamedTuple):
+    """A function's signature and type hints.
+
+    Attributes:
+        positional: The name and type of each parameter, if all of them can be passed by position.
+        result: The records that the result's hint names, if any.
+    """
+
+    signature: inspect.Signature
+    hints: dict[str, Any]
+    positional: tuple[tuple[str, Any], ...] | None
+    result: Declared | None
+
+
+_functions: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
+_methods: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
+"""The declarations of bound methods, by their underlying function."""
+
+
+def are_exact_arguments(declaration: _SignatureAndHints, positional: object, named: object) -> bool:
+    """Return True if the arguments are valid as they are. That is the usual case, and needs no steps."""
+    parameters = declaration.positional
+    if (
+        parameters is None
+        or named != {}
+        or type(positional) is not list
+        or len(positional) != len(parameters)
+    ):
+        return False
+    for value, (_, kind) in zip(positional, parameters, strict=True):
+        if kind is not Any and (type(value) is not kind or kind not in _SCALAR_TYPES):
+            return False
+    return True
+
+
+def converting_arguments(function: Callable[..., Any], sent: Any) -> Steps[Arguments]:
+    """Convert a pair of positional and keyword arguments for a call of a function. Raises like `bind`."""
+    (positional, named), parameters = sent, signature_and_hints(function).positional
+    if (
+        parameters is not None
+        and named == {}
+        and type(positional) is list
+        and len(positional) == len(parameters)
+    ):
+        converted = positional.copy()
+        for index, (name, kind) in enumerate(parameters):
+            converted[index] = yield from _convert_to_type(positional[index], kind, name)
+        return converted, named
+    bound = yield from _binding(function, positional, named)
+    return bound.args, bound.kwargs
+
+
+def with_built_size(steps: Steps[Arguments]) -> Steps[tuple[Arguments, int]]:
+    """Add the estimated bytes of the models, paths and UUIDs, which are much larger than their plain data."""
+    size = 0
+    try:
+        while True:
+            yield (work := next(steps))
+            size += work * _BYTES_PER_BUILT_VALUE if type(work) is _BuiltValues else 0
+    except StopIteration as stop:
+        return stop.value, size
+
+
+def bind(
+    function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
+) -> inspect.BoundArguments:
+    """Bind and convert the arguments. Raises `TypeError` with a message that is safe for the caller."""
+    return finish(_binding(function, positional, named))
+
+
+def _binding(
+    function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
+) -> Steps[inspect.BoundArguments]:
+    signature, declared, _, _ = signature_and_hints(function)
+    if not all(name in declared and name in signature.parameters for name in named):  # a shortcut
+        check_not_fixed(function, named)
+    bound = signature.bind(*positional, **named)
+    for name, value in bound.arguments.items():
+        kind = declared.get(name, Any)
+        match signature.parameters[name].kind:
+            case inspect.Parameter.VAR_POSITIONAL:
+                bound.arguments[name] = tuple((yield from converting_each(value, repeat(kind), name)))
+            case inspect.Parameter.VAR_KEYWORD:
+                for key, item in value.items():
+                    value[key] = yield from _convert_to_type(item, kind, key)
+                    yield 1
+            case _:
+                bound.arguments[name] = yield from _convert_to_type(value, kind, name)
+    return bound
+
+
+def signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
+    """Return a function's signature and type hints. They are cached, because inspection is slow."""
+    cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
+    is_cacheable = inspect.isfunction(key) or type(key) is partial
+    found = cache.get(key) if is_cacheable else None
+    if found is None:
+        signature, hints = declaration_of_partial(function) or _declaration_of_function(function)
+        is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
+        positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
+        annotated = annotated_function(function)
+        result = declared_for(annotated, "return", hints if annotated is function else hints_of(annotated))
+        found = _SignatureAndHints(signature, hints, positional if is_positional else None, result)
+        if is_cacheable:
+            cache[key] = found
+    return found
+
+
+def annotated_function(function: object) -> object:
+    """Return the function that has the type hints of a callable object, a `partial` or a wrapper."""
+    if isinstance(function, partial):
+        return annotated_function(function.func)
+    own = function if inspect.isroutine(function) or not callable(function) else type(function).__call__
+    is_call = inspect.ismethod(function) and function.__func__ is type(function.__self__).__call__
+    holder = getattr(function, "__self__", None) if is_call else function
+    attributes = getattr(holder, "__dict__", {})  # a proxy has any attribute
+    inner = attributes.get("__wrapped__") or (None if is_call else attributes.get("func"))
+    if callable(inner) and declared_for(own, "return", {}) is None:
+        hint = hints_of(own).get("return", Any)
+        if hint in (Any, object) or isinstance(hint, typing.TypeVar):  # the wrapper declares nothing itself
+            return annotated_function(inner)
+    return own
+
+
+def _flattened(function: object) -> partial[object] | None:
+    """Return a `partial` without inner ones, and without the attributes from `update_wrapper`."""
+    if not isinstance(function, partial):
+        return None
+    inner = _flattened(function.func) or function.func
+    return partial(inner, *function.args, **function.keywords)
+
+
+def declaration_of_partial(function: object) -> tuple[inspect.Signature, dict[str, object]] | None:
+    """Return the parameters that a `partial` leaves open, and their hints. Return None for anything else."""
+    if (flat := _flattened(function)) is None:
+        return None
+    try:
+        signature = inspect.signature(_with_open_signature(flat))
+    except ValueError:  # some built-in functions have none
+        return inspect.signature(flat.__call__), {}
+    parameters = [each for each in signature.parameters.values() if each.name not in flat.keywords]
+    target = flat.func if inspect.isroutine(flat.func) else type(flat.func).__call__
+    return signature.replace(parameters=parameters), hints_of(target)
+
+
+def _with_open_signature(flat: partial[object]) -> partial[object]:
+    """Return a `partial` for inspection, whose function lacks the parameters that its decorators supply."""
+
+    def declaration() -> object: ...
+
+    vars(declaration)["__signature__"] = open_signature(flat.func)
+    return partial(declaration, *flat.args, **flat.keywords)
+
+
+def check_not_fixed(function: object, named: Mapping[str, object]) -> None:
+    """Raise `TypeError` if a call would replace what a `partial` or a decorator supplies, such as a user."""
+    if not named:
+        return
+    flat = _flattened(function)
+    for name in (*flat.keywords, *supplied_names(flat.func)) if flat else supplied_names(function):
+        if name in named:
+            raise TypeError(f"the host has fixed the argument {name!r}: leave it out")
+
+
+def _declaration_of_function(function: Callable[..., object]) -> tuple[inspect.Signature, dict[str, object]]:
+    """Return the parameters that a caller sets, and the hints. Only theirs must be resolved."""
+    signature = open_signature(function)
+    target = function if inspect.isroutine(function) else type(function).__call__
+    hints = hints_of(target)
+    for name, hint in written_hints(target).items():
+        if name in signature.parameters and name not in hints and not hasattr(target, "__no_type_check__"):
+            raise TypeError(
+                f"a type hint of the host's function cannot be resolved at run time: {name}: {hint}; "
+                "import it outside `if TYPE_CHECKING`"
+            )
+    return signature, hints
+
+
+def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
+    """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
+    if type(value) is kind and kind in _SCALAR_TYPES:
+        return value
+    if kind is Any or kind is inspect.Parameter.empty or kind is object:
+        return value
+    # Shortcuts for the items of long lists.
+    if kind is float and type(value) is int:
+        return float(value)
+    if type(kind) is types.UnionType:
+        return (yield from _convert_union(value, kind.__args__, kind, name))
+    origin: Any
+    if type(kind) is types.GenericAlias:
+        origin, inner = kind.__origin__, kind.__args__
+        if origin is list and inner and type(value) is list:
+            return (yield from converting_each(value, repeat(inner[0]), name))
+    else:
+        origin, inner = (None, ()) if type(kind) is type else (typing.get_origin(kind), typing.get_args(kind))
+    if origin in {typing.Union, types.UnionType}:
+        return (yield from _convert_union(value, inner, kind, name))
+    if origin is typing.Annotated:
+        notes = _constraints_of(kind)
+        if not all(_is_listed(note.__class__, _PYDANTIC_NOTES) for note in notes):
+            raise TypeError(f"the host's function declares {name} with a type that is not plain data")
+        value = yield from _convert_to_type(value, inner[0], name)
+        if notes and type(name) is not _ModelPart:
+            yield 1 + (len(value) // _SCALARS_PER_VALUE if hasattr(value, "__len__") else 0)
+            return _validated(partial(_validator(value.__class__, *notes), value), name)
+        return value
+    if origin is typing.Literal:
+        if any(type(value) is type(choice) and value == choice for choice in inner):
+            return value
+        raise TypeError(f"{name} must be one of {', '.join(map(repr, inner))}")
+    if kind is None:
+        kind = type(None)
+    concrete = origin or kind
+    if not isinstance(concrete, type):
+        if kind is getattr(sys.modules.get("pydantic.types"), "JsonValue", None):
+            members = (list[kind], dict[str, kind], str, int, float, bool, type(None))
+            return (yield from _convert_union(value, members, kind, name))
+        if (meant := unaliased(kind)) is not kind:
+            return (yield from _convert_to_type(value, meant, name))
+        raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
+    if type(value) not in _PLAIN_TYPES:  # from a typed call, or a handle
+        if hasattr(type(value), "_handle_kind"):
+            if (handle := handle_as(value, concrete, inner)) is None:
+                raise _type_error(value, kind, name)
+            return handle
+        if isinstance(value, _COLLECTION_TYPES) and _holds_items(value, concrete):
+            return (yield from _convert_collection(value, concrete, inner, name))
+        if type(value) is concrete or _is_subtype(value, concrete):
+            return value
+        if isinstance(value, EnumMember) and issubclass(concrete, enum.Enum):
+            return _member_for(value, concrete, name)
+        if isinstance(value, Record) and dataclasses.is_dataclass(concrete):
+            return (yield from _convert_fields(value.__plain__(), concrete, name, is_exact=True))
+        if isinstance(value, Record) and conversion_of(concrete) == "model":
+            return (yield from _rebuild_model(value, concrete, name))
+        value = _data_for(value, concrete)
+    if hasattr(concrete, "__required_keys__") or dataclasses.is_dataclass(concrete):
+        return (yield from _convert_fields(value, concrete, name))
+    if issubclass(concrete, enum.Enum):
+        try:
+            return concrete(value)
+        except ValueError:
+            for member in concrete:
+                if type(member.value) not in _SCALAR_TYPES and to_sendable(member) == value:
+                    return member
+            raise TypeError(f"{name} must be one of {', '.join(repr(m.value) for m in concrete)}") from None
+    if concrete is float and isinstance(value, int) and not isinstance(value, bool):
+        return float(value)
+    if type(value) is not concrete and _is_converted_type(concrete):
+        return (yield from _restore_converted(value, concrete, name))
+    if type(value) is not concrete and _is_built_type(origin or kind):
+        return (yield from _build(value, concrete, name))
+    if isinstance(value, list):
+        return (yield from _convert_items(value, concrete, inner, name))
+    if (isinstance(value, bool) and concrete is not bool) or not isinstance(value, concrete):
+        raise _type_error(value, kind, name)
+    if isinstance(value, dict) and inner:
+        converted, count_collisions = {}, collision_counter(len(value))
+        for key, item in value.items():
+            fitted = key if inner[0] is type(key) else (yield from _convert_to_type(key, inner[0], name))
+            converted[fitted] = yield from _convert_to_type(item, inner[1], name)
+            yield 1 if fitted is key else count_collisions(fitted)  # a UUID has the hash of its number
+        return converted
+    if inner and type(value) not in _PLAIN_TYPES:  # an array is iterable, but nothing has checked its items
+        raise _type_error(value, kind, name)
+    return value
+
+
+def _holds_items(value: object, concrete: type) -> bool:
+    return concrete in (list, *_COLLECTION_TYPES) or (
+        concrete.__module__ == "collections.abc" and isinstance(value, concrete)
+    )
+
+
+def _is_subtype(value: object, concrete: type) -> bool:
+    """Return whether a value can stand for its base class. It must be comparable with its instances."""
+    if isinstance(value, EnumMember) or type(value).__name__ == "NaTType":
+        return False
+    return concrete in type(value).__mro__ and concrete.__name__ != "date"
+
+
+def _member_for(value: EnumMember, kind: type[enum.Enum], name: str) -> enum.Enum:
+    """Return the member for a stand-in. A leash may have judged its class, its name or its value."""
+    member = typing.cast("enum.Enum", convert_value(value.value, kind, name))
+    if (class_name(value), value.name) != (kind.__name__, member.name):
+        raise TypeError(f"{name} must be a member of {kind.__name__} with the same name, or only its value")
+    return member
+
+
+def _convert_collection(
+    value: Iterable[object], concrete: type, inner: tuple[object, ...], name: str
+) -> Steps[object]:
+    """Check the items of a tuple or a set, which keeps its class if the type hint allows that."""
+    if isinstance(value, concrete) and not inner:
+        return value
+    if concrete not in (list, *_COLLECTION_TYPES):
+        concrete = tuple if isinstance(value, tuple) else type(value)
+        inner = (inner[0], ...)
+    return (yield from _convert_items(list(value), concrete, inner, name))
+
+
+def _data_for(value: object, concrete: type) -> object:
+    """Return the data from which a declared class is built, for a value that has another one."""
+    if isinstance(value, Record | EnumMember):
+        return value.__plain__()
+    if isinstance(value, PurePosixPath) and issubclass(concrete, PurePath):
+        return str(value)
+    is_number = type(value).__module__ == "numpy" and type(value).__name__ != "ndarray"
+    if is_number and concrete in _SCALAR_TYPES:
+        return to_sendable(value)
+    return value
+
+
+def converting_each(values: Iterable[object], kinds: Iterable[object], name: str) -> Steps[list[object]]:
+    """Convert each value to its type. Raises like `bind`."""
+    converted: list[object] = []
+    for value, kind in zip(values, kinds, strict=False):
+        if type(value) is kind and kind in _SCALAR_TYPES:
+            converted.append(value)
+            if len(converted) % _SCALARS_PER_VALUE:
+                continue
+        else:
+            converted.append((yield from _convert_to_type(value, kind, name)))
+        yield 1
+    return converted
+
+
+def convert_value(value: object, kind: object, name: str) -> object:
+    """Convert one argument to the type `kind`. Raises like `bind`."""
+    return finish(_convert_to_type(value, kind, name))
+
+
+def _is_converted_type(kind: type) -> bool:
+    return kind.__name__ in _CONVERTED_TYPES.get(kind.__module__, ())
+
+
+def is_sent_converted(hint: object) -> bool:
+    """Return whether a type hint mentions dates, times, decimals or arrays."""
+    return mentions(hint, _is_converted_type)
+
+
+@lru_cache(256)
+def _is_built_type(kind: type) -> bool:
+    is_named_tuple = issubclass(kind, tuple) and hasattr(kind, "_fields")
+    return is_named_tuple or conversion_of(kind) in {"text", "seconds", "model"} or _is_listed(kind)
+
+
+def _is_listed(kind: type, pattern: str = _PYDANTIC_SCALARS) -> bool:
+    return re.fullmatch(pattern, f"{kind.__module__}.{kind.__name__}") is not None
+
+
+@lru_cache(1)
+def _has_pydantic() -> bool:
+    with contextlib.suppress(ImportError):
+        if hasattr(__import__("pydantic"), "TypeAdapter"):
+            return True
+    logging.getLogger("wetware.spawn.typed").warning(
+        "constraints in `Annotated` are not enforced: install pydantic 2"
+    )
+    return False
+
+
+def _constraints_of(hint: object) -> list[object]:
+    """Return the metadata of an `Annotated` hint that conversion leaves to pydantic, if that is installed."""
+    notes = getattr(hint, "__metadata__", ())
+    known = [each for each in notes if _is_listed(each.__class__, r"(pydantic|annotated_types)\..+")]
+    if not (known and _has_pydantic()):
+        return []
+    flat = [note for each in known for note in getattr(each, "metadata", [each])]
+    return [each for each in flat if type(each).__name__ not in {"Discriminator", "FailFast", "InstanceOf"}]
+
+
+def has_constraints(hint: object, *outer: object) -> bool:
+    """Return whether a type hint or one of its arguments has constraints."""
+    inner = () if hint in outer else (unaliased(hint), *typing.get_args(hint))  # an alias can be recursive
+    return bool(_constraints_of(hint)) or any(has_constraints(each, hint, *outer) for each in inner)
+
+
+@lru_cache(1024)
+def _validator(kind: Any, *notes: object) -> Callable[[object], object]:
+    """Return pydantic's check of one value. It skips the items and fields, which are converted in steps."""
+    pydantic = sys.modules["pydantic.v1" if kind.__module__.startswith("pydantic.v1") else "pydantic"]
+    if not hasattr(pydantic, "TypeAdapter"):
+        return partial(pydantic.parse_obj_as, kind)
+    if conversion_of(kind) in {"model", "dataclass"} or hasattr(kind, "_fields"):
+        kind = Any
+    hint: object = typing.Annotated[str | None if kind is type(None) else kind, None, *notes]
+    return partial(pydantic.TypeAdapter(hint, config={"arbitrary_types_allowed": True}).validate_python)
+
+
+def _validated(validate: Callable[[], object], name: str) -> object:
+    try:
+        return validate()
+    except ValueError as error:  # its whole text could show the defaults of hidden fields
+        first: Any = error.errors()[0] if hasattr(error, "errors") else {"loc": (), "msg": error}
+        where = ".".join(map(str, (name, *first["loc"])))
+        raise ConstraintError(f"{where} is invalid: {first['msg']}") from None
+
+
+def _build(value: object, kind: Any, name: str) -> Steps[object]:
+    """Build a value of a class for which `_is_built_type` is true."""
+    if conversion_of(kind) == "model":
+        return (yield from _build_model(value, kind, name))
+    if conversion_of(kind) == "seconds" and not (type(name) is _ModelPart and isinstance(value, str)):
+        with contextlib.suppress(TypeError, ValueError, OverflowError):
+            return kind(seconds=value)
+        raise TypeError(f"{name} must be a number of seconds")
+    if conversion_of(kind) == "seconds" or _is_listed(kind):
+        if type(value).__module__ == "datetime":  # its text would lose the name of its zone
+            return _validated(partial(_validator(kind), value), name)
+        if not isinstance(value, str) or len(value) > _MAX_TEXT_LENGTH:
+            raise TypeError(f"{name} must be text of up to {_MAX_TEXT_LENGTH} characters")
+        yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
+        return _validated(partial(_validator(kind), value), name)
+    if conversion_of(kind) == "text":
+        if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH:
+            yield _BuiltValues(1 + len(value) // _SCALARS_PER_VALUE)
+            with contextlib.suppress(ValueError):
+                return kind(value)
+        raise TypeError(f"{name} must be the text of a {kind.__name__}, up to {_MAX_TEXT_LENGTH} characters")
+    if not isinstance(value, list | tuple) or len(value) > len(kind._fields):
+        raise TypeError(f"{name} must be a list of {', '.join(kind._fields)}")
+    if getattr(value, "_fields", None) not in (None, kind._fields[: len(value)]):
+        raise TypeError(f"{name} must have the fields {', '.join(kind._fields)}, in this order")
+    hints = [_field_types(kind).get(field, Any) for field in kind._fields]
+    items = yield from converting_each(value, hints, name)
+    return kind(*items)
+
+
+def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
+    """Convert a model's fields before it validates them, because pydantic does not bound what it builds."""
+    seen = [value] if conversion_of(kind) == "model" else []  # a dataclass has never had this limit
+    for each in seen:
+        if isinstance(each, Record | EnumMember):
+            seen.append(each.__plain__())
+        elif isinstance(each, list | tuple | dict | set | frozenset):
+            if len(seen) + len(each) > _MAX_MODEL_VALUES:
+                raise TypeError(f"{name} has more than {_MAX_MODEL_VALUES} values: send it in parts")
+            seen.extend(each.values() if isinstance(each, dict) else each)
+            yield 1 + len(each)
+    declared = dict(sent_fields(kind).values())
+    is_root = getattr(kind, "__pydantic_root_model__", False) or "__root__" in declared
+    if declared and is_root:
+        value = {min(declared): value}
+    keys = {field: key for field, (key, _) in sent_fields(kind).items()} | {key: key for key in declared}
+    if not isinstance(value, dict) or not value.keys() <= keys.keys():
+        raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
+    fitted = {}
+    for key, item in value.items():
+        if keys[key] in fitted:
+            raise TypeError(f"{name} has {keys[key]} under both its name and its alias")
+        fitted[keys[key]] = yield from _convert_to_type(
+            item, declared[keys[key]], _ModelPart(f"{name}.{key}")
+        )
+    yield _BuiltValues(1 + len(declared))
+    validate: Any = getattr(kind, "model_validate", None)
+    if not is_root and "by_name" in (getattr(validate, "__kwdefaults__", None) or ()):
+        return _validated(lambda: validate(fitted, by_alias=True, by_name=True), name)  # for an `AliasPath`
+    return _validated(lambda: kind(**fitted), name)
+
+
+def _rebuild_model(record: Record, kind: type, name: str) -> Steps[object]:
+    """Build a model whose unset fields are still unset."""
+    model = yield from _build_model(record.__plain__(), kind, name)
+    for field, (key, _) in sent_fields(kind).items():
+        own = getattr(model, field, None)
+        item = record.__plain__().get(key, own)
+        # A validator that scales or hashes would apply twice. NaN differs from itself.
+        is_simple = type(own) in _SCALAR_TYPES or full_name(type(own)) in SPLITTERS
+        if is_simple and type(own) is type(item) and own != item and own == own:  # noqa: PLR0124
+            raise TypeError(f"{name}.{key} must be what {kind.__name__}() makes of it: send a dictionary")
+    unset = set(unset_keys(record))
+    yield len(unset) // _SCALARS_PER_VALUE
+    if given := fields_set(model):
+        given -= {field for field, (key, _) in sent_fields(kind).items() if key in unset}
+    return model
+
+
+def _restore_converted(value: Any, kind: Any, name: str) -> Steps[object]:
+    wanted = "in ISO 8601 form"
+    with contextlib.suppress(TypeError, ValueError, ArithmeticError, RecursionError):
+        if kind.__module__ == "datetime":
+            return kind.fromisoformat(value)
+        if kind.__module__ == "numpy":
+            wanted = "of numbers"  # in an array of text, every item is as large as the longest
+            if isinstance(value, list) and (yield from _has_only_numbers(value)):
+                return sys.modules["numpy"].array(value)
+        else:
+            # Rounding or printing 1e999999999 takes gigabytes, and NaN makes comparisons raise.
+            wanted = f"that is finite, with at most {_MAX_DECIMAL_DIGITS} digits, or the text of one"
+            if type(value) is int or (type(name) is _ModelPart and type(value) is float):
+                value = str(value)
+            if isinstance(value, str) and len(value) <= _MAX_DECIMAL_DIGITS:
+                number = kind(value)
+                if is_bounded(number):
+                    return number
+    raise TypeError(f"{name} must be a {kind.__name__} {wanted}")
+
+
+def _has_only_numbers(values: list[object]) -> Steps[bool]:
+    for index, value in enumerate(values):
+        if isinstance(value, list) or not index % _SCALARS_PER_VALUE:
+            yield 1
+        if not (
+            (yield from _has_only_numbers(value))
+            if isinstance(value, list)
+            else isinstance(value, int | float)
+        ):
+            return False
+    return True
+
+
+def _convert_union(value: Any, kinds: tuple[Any, ...], union: Any, name: str) -> Steps[Any]:
+    if type(name) is _ModelPart and not _is_safe_to_choose(kinds):
+        raise TypeError(
+            f"the host's function declares {name} as {union}: declare one type that is plain data"
+        )
+    if type(value) in kinds:  # otherwise `float | int` would turn an int into a float
+        return value
+    if type(value) is int:  # the same for an annotated `int`
+        kinds = tuple(sorted(kinds, key=lambda kind: getattr(kind, "__origin__", None) is not int))
+    cause, is_optional = None, len(kinds) == 2 and type(None) in kinds
+    ordered: Iterable[Any] = _plain_types_first(kinds)
+    if type(value) not in _PLAIN_TYPES:  # a `Dog` must not become a `Cat` with the same fields
+        ordered = sorted(ordered, key=lambda kind: getattr(kind, "__name__", "") != class_name(value))
+    for kind in ordered:
+        try:
+            return (yield from _convert_to_type(value, kind, name))
+        except ConstraintError as error:
+            cause = cause or str(error)
+        except TypeError:
+            if is_optional and kind is not type(None) and isinstance(value, dict | list):
+                raise
+        yield 1  # with nested unions, even a small value can take very many attempts
+    raise ConstraintError(cause) if cause else _type_error(value, union, name)
+
+
+def _is_safe_to_choose(kinds: tuple[object, ...]) -> bool:
+    """Return whether pydantic may choose among a union's members. It can pick another than was checked."""
+    members = [each for each in kinds if each is not type(None)]
+
+    def has(is_wanted: Callable[[type], bool]) -> bool:
+        return any(mentions(each, is_wanted) for each in members)
+
+    def is_unknown(kind: type) -> bool:
+        is_plain = kind.__module__ in {"builtins", "collections.abc", "types", "typing"} or issubclass(
+            kind, dict
+        )
+        return not (is_plain or conversion_of(kind) or _is_converted_type(kind) or _is_built_type(kind))
+
+    # Text that has passed as a string could become a decimal of any size.
+    return len(members) < 2 or not (
+        has(is_unknown) or (has(lambda kind: kind.__name__ == "Decimal") and has(lambda kind: kind is str))
+    )
+
+
+def _plain_types_first(kinds: tuple[Any, ...]) -> Iterator[object]:
+    """Order a union's members so that `ndarray | list[float]` leaves a list as it is."""
+    later, last = [], []
+    for kind in kinds:
+        if _is_built_type(kind) if type(kind) is type else mentions(kind, _is_built_type):
+            last.append(kind)  # any text is a path
+        elif _is_converted_type(kind) if type(kind) is type else is_sent_converted(kind):
+            later.append(kind)
+        else:
+            yield kind
+    yield from later + last
+
+
+def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], name: str) -> Steps[Any]:
+    if not issubclass(list, concrete) and concrete not in {tuple, set, frozenset}:
+        raise _type_error(value, concrete, name)
+    if concrete is tuple and inner and inner[-1] is not Ellipsis:
+        if len(inner) != len(value):
+            raise TypeError(f"{name} must have {len(inner)} items, not {len(value)}")
+        return tuple((yield from converting_each(value, inner, name)))
+    items = (yield from converting_each(value, repeat(inner[0]), name)) if inner else value
+    if concrete in {set, frozenset}:
+        return concrete((yield from _to_set(items, name)))
+    return tuple(items) if concrete is tuple else items
+
+
+def _to_set(items: list[object], name: str) -> Steps[set[object]]:
+    """Build a set. The hashes of numbers are predictable, and equal hashes take quadratic time."""
+    if not _PLAIN_TYPES.issuperset(map(type, items)):  # then even one comparison can take long
+        yield from Budget().checking_hashes(items)
+    found: set[object] = set()
+    counts: dict[int, int] = {}
+    for item in items:
+        yield 1
+        if item not in found:
+            found.add(item)
+            code = hash(item)
+            counts[code] = count = counts.get(code, 0) + 1
+            if count > _MAX_COLLISIONS_PER_ITEM:
+                raise TypeError(f"{count} items of {name} have the same hash: send them as text")
+    return found
+
+
+_field_types: Final = lru_cache(256)(partial(typing.get_type_hints, include_extras=True))
+"""Cached, because a list can have a million items, and resolving their hints compiles text."""
+
+
+@lru_cache(256)
+def _accepted_types(kind: type) -> dict[str, object]:
+    """Return the types of the fields of a dataclass or `TypedDict`, without those that are never sent."""
+    hints = _field_types(kind)
+    if not dataclasses.is_dataclass(kind):
+        return {name: hint for name, hint in hints.items() if not is_excluded(unaliased(hint))}
+    return {name: hint for name, hint in hints.items() if name in sent_fields(kind)}
+
+
+def _convert_fields(value: Any, concrete: Any, name: str, *, is_exact: bool = False) -> Steps[Any]:
+    if hasattr(concrete, "__pydantic_fields__") or hasattr(concrete, "__pydantic_model__"):
+        return (yield from _build_model(value, concrete, name))
+    declared = _accepted_types(concrete)
+    part = type(name) if issubclass(concrete, dict) else str  # pydantic trusts a built dataclass
+    if not isinstance(value, dict) or not value.keys() <= declared.keys():
+        raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
+    fitted = value.copy()
+    for key, item in value.items():
+        if type(item) is not declared[key] or type(item) not in _SCALAR_TYPES:
+            fitted[key] = yield from _convert_to_type(item, declared[key], part(f"{name}.{key}"))
+            yield 1
+    if is_exact:
+        return _rebuilt(concrete, fitted, name)
+    if dataclasses.is_dataclass(concrete):
+        return concrete(**fitted)  # type: ignore[operator]  # it is a class
+    if missing := concrete.__required_keys__ - value.keys():
+        raise TypeError(f"{name} is missing the required key {min(missing)!r}")
+    return fitted
+
+
+def _rebuilt(kind: type, fields: Mapping[str, object], name: str) -> object:
+    """Build a dataclass as it was sent. Only its constructor sets fields, so that its checks still apply."""
+    computed = {each.name for each in dataclasses.fields(kind) if not each.init}
+    built = kind(**{key: item for key, item in fields.items() if key not in computed})
+    for key, item in fields.items():
+        own = getattr(built, key, None)
+        if own is not item and own != item:
+            raise TypeError(f"{name}.{key} must be what {kind.__name__}() makes of it: send a dictionary")
+    return built
+
+
+def _type_error(value: Any, kind: Any, name: str) -> TypeError:
+    wanted = kind.__name__ if isinstance(kind, type) and not typing.get_args(kind) else str(kind)
+    found = class_name(value)
+    if hasattr(type(value), "_handle_kind"):
+        found = f"a handle, which {NEEDS_HINT}"
+    return TypeError(f"{name} must be {wanted}, not {found}")
