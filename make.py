@@ -491,7 +491,7 @@ def newest(arguments: list[str]) -> int:
             if old.name != ".venv":
                 shutil.rmtree(old) if old.is_dir() else old.unlink()
     shutil.copytree(ROOT, copy, ignore=shutil.ignore_patterns(*CACHES, ".git"), dirs_exist_ok=True)
-    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "engine_library.py"]
+    files = [copy / "pyproject.toml", copy / "src" / "wetware" / "wasm" / "system" / "engine_library.py"]
     texts = [path.read_text(encoding="utf-8") for path in files]
     files[0].write_text(with_engine("", *texts)[0], encoding="utf-8")
     advice = "see the output above"

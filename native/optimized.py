@@ -15,7 +15,7 @@ from builder.recipe import RECIPES, read_recipe
 from wasi_compiler import LINK, TARGET
 
 from support import HERE, zig
-from wetware.wasm.python.optimized_functions import EXPORT_PREFIX
+from wetware.wasm.python.patches.optimized_functions import EXPORT_PREFIX
 from wetware.wasm.python.runner import OPTIMIZED_LIBRARY
 
 LIBC_FUNCTIONS = ("memcmp", "memchr", "memrchr", "wmemchr")

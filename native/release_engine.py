@@ -17,7 +17,7 @@ from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure, say, sha256_of
 
 from wetware.errors import LocalError
-from wetware.wasm.engine_library import LIBRARY_VARIABLE, current_library, inspect_library
+from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, current_library, inspect_library
 
 PINS = NATIVE / "wasmtime.toml"
 MACHINES = ("x86_64", "aarch64")

@@ -260,7 +260,9 @@ def test_make_script_imports_only_the_standard_library(make):
 
 
 def test_engine_version_can_be_overridden(make):
-    texts = [(ROOT / name).read_text() for name in ("pyproject.toml", "src/wetware/wasm/engine_library.py")]
+    texts = [
+        (ROOT / name).read_text() for name in ("pyproject.toml", "src/wetware/wasm/system/engine_library.py")
+    ]
     assert '"wasmtime",' in make.with_engine("", *texts)[0]
     pyproject, library = make.with_engine("77.0.1", *texts)
     assert '"wasmtime==77.0.1",' in pyproject

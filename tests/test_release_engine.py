@@ -8,8 +8,8 @@ import pytest
 import release_engine
 from builder.system import BuildError, sha256_of
 
-from wetware.wasm.engine_library import LIBRARY_VARIABLE, PACKAGED_ENGINE_DIRECTORY, inspect_library
-from wetware.wasm.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
+from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, PACKAGED_ENGINE_DIRECTORY, inspect_library
+from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
 
 
 @pytest.fixture

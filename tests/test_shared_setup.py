@@ -22,8 +22,8 @@ from waiting import block_until, until
 from wetware.sandbox import step_runner
 from wetware.sandbox.run import with_default_limits
 from wetware.sandbox.session import launcher
-from wetware.wasm.helper_process import start_helper
-from wetware.wasm.loading.compile_child import REQUEST_HEADER
+from wetware.wasm.compiling.compile_child import REQUEST_HEADER
+from wetware.wasm.system.helper_process import start_helper
 
 DESCRIBE = f"""
 import json, os, sys
@@ -76,7 +76,7 @@ def describe_compiler():
     ours, theirs = socket.socketpair()
     with ours, theirs:
         number = theirs.fileno()
-        helper = start_helper("wetware.wasm.loading.compile_child:main", str(number), descriptors=[number])
+        helper = start_helper("wetware.wasm.compiling.compile_child:main", str(number), descriptors=[number])
         pid = helper.process.pid
         folder = Path(f"/proc/{pid}")
         request = b"no_module:compile"

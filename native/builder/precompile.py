@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING
 
 import wetware
 from builder.system import PROGRESS_INTERVAL_SECONDS, BuildError, fingerprint, say, write_if_changed
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.compiling.compiler import Compiler, open_cache
+from wetware.wasm.compiling.rewrites.preparation import REWRITE_VERSION, UNROLLING_VERSION
 from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.engine import CODE_SUFFIX, PROCESSOR_FEATURES, Engine, configuration
-from wetware.wasm.engine_library import current_library
 from wetware.wasm.linking.linked_component import prepared_files
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import Compiler, open_cache
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION
-from wetware.wasm.memory.image_memory import ImageMemories
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import prepare_linking, read_interpreter_files
 from wetware.wasm.python.linked_interpreter import find_native_modules
 from wetware.wasm.python.module_code import encode_packaged_bytecode
 from wetware.wasm.python.packaged import compile_into
 from wetware.wasm.python.wheels import PYTHON_VERSION, read_wheel
+from wetware.wasm.runtime.engine import CODE_SUFFIX, PROCESSOR_FEATURES, Engine, configuration
+from wetware.wasm.runtime.image_memory import ImageMemories
+from wetware.wasm.system.engine_library import current_library
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

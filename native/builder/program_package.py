@@ -20,9 +20,9 @@ from builder.recipe import NATIVE
 from builder.steps import build, licenses_of
 from builder.system import BuildError, files_in, say
 from builder.workspace import Tree
-from wetware.wasm.engine import CODE_SUFFIX
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.python.data_package import NATIVE_CODE_FOLDER, PACKAGE_NAME
+from wetware.wasm.runtime.engine import CODE_SUFFIX
 
 if TYPE_CHECKING:
     from builder.recipe import Recipe

@@ -52,6 +52,9 @@ MOVED_MODULES: Final = {
     "services.topic": "services.pubsub.topic",
     "services.work": "work",
     "services.work.secrets": "work.node.secret_store",
+    "wasm.loading.cid": "wasm.binary.cid",
+    "wasm.program": "wasm.runtime.program",
+    "wasm.wasi.setup": "wasm.runtime.wasi_setup",
 }
 """Old path -> new path, both below `wetware`. The modules of a package move with it."""
 

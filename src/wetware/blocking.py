@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.node import Node
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = [
     "background_loop",

@@ -27,18 +27,18 @@ from wetware.services.reuse_labels import label_with_grants
 from wetware.spawn.arguments import check_arguments, refuse_callable
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.spec import HostActorSpec, IsolationMode, is_isolated, reuse_label_of, unwrap_actors
-from wetware.wasm.engine import Engine
-from wetware.wasm.gil import warn_if_gil_is_off
+from wetware.wasm.compiling.compiler import Compiler, open_cache
+from wetware.wasm.compiling.turns import load_for_isolation
+from wetware.wasm.core_module.linkage import Linkage
 from wetware.wasm.limits import Limits
-from wetware.wasm.linkage import Linkage
-from wetware.wasm.loading.bytecode import BytecodeCache
-from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.loader import Loader, NotFoundError, NotRunnableError, UnreadableError
-from wetware.wasm.loading.turns import load_for_isolation
-from wetware.wasm.memory.memories import has_address_space
-from wetware.wasm.program import Program
+from wetware.wasm.runtime.bytecode import BytecodeCache
+from wetware.wasm.runtime.engine import Engine
+from wetware.wasm.runtime.memories import has_address_space
+from wetware.wasm.runtime.program import Program
+from wetware.wasm.runtime.wasi_setup import Directory as Dir
 from wetware.wasm.streams.shared_output import SharedOutput
-from wetware.wasm.wasi.setup import Directory as Dir
+from wetware.wasm.system.gil import warn_if_gil_is_off
 from wetware.work_methods import WorkMethods
 
 if TYPE_CHECKING:

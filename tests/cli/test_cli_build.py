@@ -14,7 +14,7 @@ from wetware.cli.build import find_source
 from wetware.toolchains import compilers as toolchains
 from wetware.toolchains.compilers import compile_c, compile_go
 from wetware.toolchains.rust import find_rust
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.python.bundle import bundle, unbundle
 
 pytestmark = pytest.mark.slow

@@ -68,7 +68,7 @@ def test_insufficient_resource_is_reported_with_a_remedy(what, name, value, monk
 
 def test_doctor_suggests_ulimit_when_the_address_space_is_limited(monkeypatch):
     assert "need no bounds checks" in run_check("checks of memory").found
-    monkeypatch.setattr("wetware.wasm.memory.memories.has_address_space", lambda: False)
+    monkeypatch.setattr("wetware.wasm.runtime.memories.has_address_space", lambda: False)
     found = run_check("checks of memory")
     assert (found.state, found.todo.split()[0]) == ("missing", "ulimit")
 

@@ -7,8 +7,8 @@ import wasmtime
 
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.inspect import group_wasi_imports, inspect_bytes
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.runnable import PROVIDED_IMPORTS
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS
 
 HELLO = """(module
   (import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 i32 i32) (result i32)))

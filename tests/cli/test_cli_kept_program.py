@@ -7,7 +7,7 @@ import pytest
 from node_fleet import HELLO
 
 from wetware.cli.program_by_cid import cid_of
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 ABSENT = Cid.of(b"nobody has this")
 

@@ -34,7 +34,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
 from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import ProcessInfo
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 CID = Cid.of(b"\0asm\1\0\0\0")
 

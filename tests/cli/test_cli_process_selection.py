@@ -13,7 +13,7 @@ from wetware.cli.ps import process_json
 from wetware.cli.render import escape_controls
 from wetware.process.reasons import Exited
 from wetware.spawn.process_info import ProcessInfo
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 ROW = NodeRow("12D3KooWabcdef", 0xAB, "anna", (), ("name=big",))
 

@@ -15,7 +15,7 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key, load_or_create_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.packages.declared import read_dependencies
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, read_program_files
 

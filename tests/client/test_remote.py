@@ -19,9 +19,9 @@ from wetware.process.reasons import Exited, Killed, Limit, NodeLost
 from wetware.schema.core_capnp import Session, SpawnRequest
 from wetware.spawn import wire
 from wetware.spawn.spec import SpawnSpec
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 
 @pytest.fixture

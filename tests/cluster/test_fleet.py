@@ -20,7 +20,7 @@ from waiting import block_until
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 pytestmark = pytest.mark.slow
 

@@ -33,7 +33,7 @@ from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.signed_batches import decode_batch
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 WRITTEN = {version: Path(__file__).parent / f"data_v{version}" for version in FORMATS}
 SMALL = LogConfig(segment_size=4096)

@@ -28,8 +28,8 @@ from guest_machine import (
     machine,
 )
 
-from wetware.wasm import value_types as types
-from wetware.wasm.value_types import Signature, ValueType
+from wetware.wasm.common import value_types as types
+from wetware.wasm.common.value_types import Signature, ValueType
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX
 from wetware.wasm.wasi2.interfaces import THREADS_INTERFACE, import_name_for_plain_handles
 from wetware.wasm.wasi2.memory_calls import OPERATIONS, REQUEST

@@ -30,7 +30,7 @@ from guest_machine import DIRTY_MEMORY_TRAP
 from module_guests import ModuleGuest
 from process_trees import make_trees
 
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 CONFIGURATIONS = {
     "embedded": ({}, "shared"),

@@ -27,10 +27,10 @@ import wetware
 from wetware import Dir, Limits, Node
 from wetware.base.guest_protocol import request_records as records
 from wetware.process.reasons import Exited
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.python.sent_interpreter import make_runner
+from wetware.wasm.runtime.fiber import Fiber
 from wetware.wasm.streams.channel import Channel
 
 DEADLINE_SECONDS = 0.5

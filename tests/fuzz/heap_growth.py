@@ -11,8 +11,8 @@ import gc
 
 from process_trees import resident_bytes
 
-from wetware.wasm.engine import PULLEY_STACK_BYTES, PYTHON_STACK_BYTES
 from wetware.wasm.isolation.guest import MEMORY_SLACK_BYTES
+from wetware.wasm.runtime.engine import PULLEY_STACK_BYTES, PYTHON_STACK_BYTES
 
 TOLERANCE_BYTES = 768 << 10
 """What any process may take without a charge: its store, its input and its channel."""

@@ -21,8 +21,8 @@ from guest_machine import (
     machine,
 )
 
+from wetware.wasm.common import abi
 from wetware.wasm.posix.calls import table
-from wetware.wasm.wasi import abi
 
 RESERVED_NAMES = ["ww:written", "ww:written", "ww:start", "ww:refused-descriptors", "t", "list"]
 TAKE_RIGHTS = ("path_open", "fd_fdstat_set_rights")

@@ -21,10 +21,13 @@ from mutations import EDGE_NUMBERS, mutate_bytes, mutate_json, mutate_sections, 
 from wasmtime.component import Component
 
 from wetware.base.system.linux import memfd_create
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.binary.module import ModuleKind, kind_of, read_module
+from wetware.wasm.compiling.rewrites.preparation import prepare
+from wetware.wasm.compiling.rewrites.refused_tables import report_refused_table_growth
+from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.component.linkage import check_component
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace, folder_of
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
@@ -33,16 +36,13 @@ from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.layout import Interpreter
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK, SharedLibrary
 from wetware.wasm.linking.units import split_into_compilation_units
-from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
-from wetware.wasm.loading.preparation import prepare
-from wetware.wasm.loading.refused_tables import report_refused_table_growth
-from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import unbundle
 from wetware.wasm.python.interpreter_addresses import find_gil, find_interpreter_addresses
 from wetware.wasm.python.preloading import IMPORTS_FILE, read_imports_file
 from wetware.wasm.python.sent_interpreter import _parse_interpreter
 from wetware.wasm.python.session_format import PAGE_BYTES, decode
+from wetware.wasm.runtime.engine import InvalidModuleError, wat_to_wasm
 
 _INVALID_LAST_SECTION = b"\x7f\0"
 _MAX_DECLARED_BYTES = 1 << 24

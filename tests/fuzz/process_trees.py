@@ -10,7 +10,7 @@ import ctypes
 import os
 from pathlib import Path
 
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 MEMORY_LIMIT_BYTES = 96 << 20
 MAX_SECONDS_AFTER_KILL = 1

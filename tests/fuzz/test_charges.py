@@ -10,8 +10,8 @@ from guest_machine import COPY, HEAP, RESULT, SLOTS, SPARE, Script, Slot
 from heap_growth import MARKER, is_uncharged, mallinfo2
 
 from wetware.wasm.component.handles import MAX_HANDLES
-from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.python.bundle import create_archive
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.wasi2.signatures import RESOURCES
 
 needs_heap = pytest.mark.skipif(mallinfo2 is None, reason="the C library does not report its heap's size")

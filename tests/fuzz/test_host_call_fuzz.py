@@ -57,7 +57,7 @@ def test_worker_loads_the_subprocess_calls_for_a_plain_component():
 import sys
 from unittest.mock import Mock, patch
 from wetware.wasm.isolation.recipes import ComponentRecipe, Engines
-with patch("wetware.wasm.engine.Engine.load_component"):
+with patch("wetware.wasm.runtime.engine.Engine.load_component"):
     with patch("wetware.wasm.component.program.ComponentProgram"):
         ComponentRecipe(Mock(), command=False).build_program(Engines(interpreted=False), None, 0, "")
 print("wetware.wasm.posix.python.calls" in sys.modules)

@@ -14,14 +14,14 @@ from module_guests import ModuleGuest
 import wetware
 from wetware import Dir, Limits, Node, NotRunnableError
 from wetware.process.reasons import Exited, Trapped
-from wetware.wasm import value_types as types
+from wetware.wasm.common import abi
+from wetware.wasm.common import value_types as types
+from wetware.wasm.compiling.runnable import ImportTypeError
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS, check_import_types
-from wetware.wasm.engine import Engine, wat_to_wasm
-from wetware.wasm.loading.runnable import ImportTypeError
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.python.sent_interpreter import make_runner
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi2.interfaces import INTERFACES, PROVIDED_BY_WASMTIME
 from wetware.wasm.wasi2.signatures import FILE_ERROR, SIGNATURES
 

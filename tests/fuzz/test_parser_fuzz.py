@@ -10,7 +10,7 @@ import pytest
 from parser_targets import TARGETS, link, validation_error
 
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 
 @pytest.mark.slow

@@ -13,8 +13,10 @@ from initial_files import add_initial_file
 from parser_targets import file_with, link, validation_error
 
 from wetware.errors import LocalError
+from wetware.wasm.binary.cursor import MalformedModuleError
+from wetware.wasm.compiling.rewrites import unrolling
+from wetware.wasm.compiling.rewrites.preparation import prepare
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.files.file_nodes import PROGRAM_MTIME_NS, SavedFile, StorageSpace, folder_of
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
@@ -24,12 +26,10 @@ from wetware.wasm.linking.relocations import read_pointers
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.start_function import export_start_without_zeroing
 from wetware.wasm.linking.units import split_into_compilation_units
-from wetware.wasm.loading import unrolling
-from wetware.wasm.loading.binary import MalformedModuleError
-from wetware.wasm.loading.preparation import prepare
 from wetware.wasm.python.bundle import BundleError, create_archive, unbundle
 from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, _parse_interpreter
 from wetware.wasm.python.session_format import InvalidSessionError, decode
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 
 def binary(text):

@@ -8,8 +8,8 @@ import pytest
 from gateways import client_environment
 
 from wetware import AsyncSandbox
+from wetware.wasm.posix.sandbox_access import TERMINAL_COMMAND
 from wetware.wasm.python.command_files import shell_commands
-from wetware.wasm.sandbox_access import TERMINAL_COMMAND
 
 pytestmark = [
     pytest.mark.slow,

@@ -11,7 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.process_capnp import BytecodeCache_Server
-from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 from wetware.wasm.scheduling.loop_thread import LoopThread
 
 CAP = 60

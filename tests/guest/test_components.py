@@ -13,12 +13,12 @@ from waiting import until
 from wetware import Limits, NotRunnableError
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.binary.cursor import MalformedModuleError, TruncatedModuleError
+from wetware.wasm.binary.module import ModuleTooLargeError
 from wetware.wasm.component.handles import MAX_HANDLES
 from wetware.wasm.component.linkage import UnknownInterfaceError, WrongWorldError
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.binary import MalformedModuleError, TruncatedModuleError
-from wetware.wasm.loading.module import ModuleTooLargeError
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.wasi2.io import STREAM_FUNCTIONS, InputStream, OutputStream
 
 RUN = '(func $run (result (result)) (canon lift (core func $i "run")))'

@@ -6,12 +6,12 @@ import pytest
 
 from wetware import Dir
 from wetware.process.reasons import Exited, Trapped
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.common.bytes_as_text import bytes_of, text_of
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.component import fast_calls
-from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.component.fast_calls import MAX_TRANSFER_BYTES, rewrite_with_fast_calls
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 ERROR = """(import "wasi:io/error@0.2.0" (instance $errors (export "error" (type (sub resource)))))
     (alias export $errors "error" (type $error))"""

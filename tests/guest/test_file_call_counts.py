@@ -6,7 +6,7 @@ from functools import partial
 from guests_fixtures import PYTHON_GUESTS
 
 import wetware
-from wetware.wasm.fiber import Fiber
+from wetware.wasm.runtime.fiber import Fiber
 from wetware.wasm.wasi2 import memory_calls
 
 pytestmark = PYTHON_GUESTS

@@ -5,10 +5,10 @@ import random
 import pytest
 
 from wetware.process.reasons import Exited
-from wetware.wasm.component.fusing import merge_core_modules
-from wetware.wasm.component.index_spaces import IndexSpaces
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.binary.index_spaces import IndexSpaces
+from wetware.wasm.python.patches.fusing import merge_core_modules
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 # State shared by linked libraries: `late` calls a function that a later library puts into the table.
 ENVIRONMENT = """(core module $environment

@@ -7,9 +7,9 @@ from guests_fixtures import PYTHON_GUESTS
 
 import wetware
 from wetware.process.reasons import Trapped
-from wetware.wasm.component import hostcall
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.memory.host_memory import HostMemory
+from wetware.wasm.runtime import typed_hostcall as hostcall
 from wetware.wasm.unsafe.memory import Buffer
 from wetware.wasm.wasi2 import memory_calls, threads
 from wetware.wasm.wasi2.io import OutputStream

@@ -11,7 +11,7 @@ import pytest
 import wasmtime
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware.wasm.python.core_module import CoreModule
+from wetware.wasm.python.patches.core_module import CoreModule
 from wetware.wasm.python.runner import OPTIMIZED_LIBRARY
 
 pytestmark = PYTHON_GUESTS

@@ -9,12 +9,12 @@ import pytest
 from wetware import Node
 from wetware.base.system.private_directory import cache_root
 from wetware.process.reasons import Exited
-from wetware.wasm.engine import Engine, wat_to_wasm
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import Compiler, open_cache
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.compiler import Compiler, open_cache
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import SUFFIXES, read_interpreter_files
 from wetware.wasm.python.packaged import compile_into
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
 
 RETURNS_7 = b'(module (func (export "run") (result i32) (i32.const 7)))'
 

@@ -17,9 +17,9 @@ from wetware import Dir, Limits, NotRunnableError
 from wetware.errors import LimitError
 from wetware.packages.guest_pip import GUEST_ENVIRONMENT_MARKERS
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.memory.image_memory import ESTIMATED_DIRTY_BYTES
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.python.bundle import BundleError, bundle, create_archive, unbundle
+from wetware.wasm.runtime.image_memory import ESTIMATED_DIRTY_BYTES
 
 try:
     metadata.version("componentize-py")

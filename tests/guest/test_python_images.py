@@ -6,7 +6,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Dir, Node
 from wetware.base.system.private_directory import cache_root
 from wetware.process.reasons import Exited
-from wetware.wasm.component.index_spaces import IndexSpaces
+from wetware.wasm.binary.index_spaces import IndexSpaces
 from wetware.wasm.python import runner
 from wetware.wasm.python.program import LOADS_BEFORE_SNAPSHOT
 

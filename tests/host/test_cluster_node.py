@@ -21,7 +21,7 @@ from wetware.cluster_client import connect
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.features import grant_names
 from wetware.schema.core_capnp import SpawnRequest
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 
 @pytest.fixture

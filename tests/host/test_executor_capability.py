@@ -24,9 +24,9 @@ from wetware.schema.core_capnp import Executor, MonitorHandler, Session, SpawnRe
 from wetware.schema.process_capnp import ExitReason, Process_Server
 from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.spawn.process_info import exit_reason_fields
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.compiler import from_elsewhere
-from wetware.wasm.loading.compiling import TRUSTED_PROGRAM_LIMITS, UNTRUSTED_PROGRAM_LIMITS
+from wetware.wasm.compiling.compiler import from_elsewhere
+from wetware.wasm.compiling.processes import TRUSTED_PROGRAM_LIMITS, UNTRUSTED_PROGRAM_LIMITS
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 PRINT_ARGS = b"""(module
   (import "wasi_snapshot_preview1" "args_sizes_get" (func $sizes (param i32 i32) (result i32)))
@@ -450,7 +450,7 @@ async def test_program_submitted_by_a_guest_is_compiled_under_the_limits_for_unt
         asked.append(allowance)
         raise LocalError("enough seen")
 
-    monkeypatch.setattr("wetware.wasm.loading.compiling.CompilerProcessPool.compile", compile_)
+    monkeypatch.setattr("wetware.wasm.compiling.processes.CompilerProcessPool.compile", compile_)
     monkeypatch.setattr(world.node._parts[3].compiler, "cache", None)
     program = c_program("compute").read_bytes()
     _, view = await world.root()
@@ -467,7 +467,7 @@ async def test_node_options_set_the_compilation_limits(c_program, monkeypatch):
         asked.append(allowance)
         raise LocalError("enough seen")
 
-    monkeypatch.setattr("wetware.wasm.loading.compiling.CompilerProcessPool.compile", compile_)
+    monkeypatch.setattr("wetware.wasm.compiling.processes.CompilerProcessPool.compile", compile_)
     from_elsewhere.set(True)
     async with Node(cache=False, compile_seconds=299.5, compile_memory=3 << 30) as node:
         with pytest.raises(LocalError, match="enough seen"):

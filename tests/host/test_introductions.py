@@ -12,7 +12,7 @@ from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.schema.process_capnp import Process
 from wetware.spawn.calls.host_objects import as_capability
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 
 class Store(CapStore_Server):

@@ -12,7 +12,7 @@ from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS, Cluster, Member
 from wetware import Node
 from wetware.errors import LocalError
 from wetware.process.reasons import Killed, Linked, Trapped
-from wetware.wasm.engine import Engine, InvalidModuleError, wat_to_wasm
+from wetware.wasm.runtime.engine import Engine, InvalidModuleError, wat_to_wasm
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from wetware.host.executor_capability import ExecutorFacade
 from wetware.schema.core_capnp import Executor, Session
 from wetware.spawn.last_lines import END_OFFSET, last_stderr_lines
 from wetware.spawn.process import ProcessHandle
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.streams.outputs import RETAINED_OUTPUT_BYTES, Capture, PipeOutput
 
 HELLO = b"""(module

@@ -16,8 +16,8 @@ from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.fetch import MAX_CONCURRENT_QUERIES
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 CONTENT = random.Random(2).randbytes(20 * PIECE_BYTES + 1)
 NAME = Cid.of(CONTENT)

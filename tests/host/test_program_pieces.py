@@ -12,8 +12,8 @@ from wetware.host.program_fetch import Fetcher, NotFoundAnywhereError
 from wetware.schema.blobs_capnp import BlobSource
 from wetware.schema.process_capnp import BytecodeCache
 from wetware.services.blobs.program_source import ProgramSource
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 CONTENT = os.urandom(9_000_000)
 NAME = Cid.of(CONTENT)

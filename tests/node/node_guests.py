@@ -8,7 +8,7 @@ from pathlib import Path
 
 from waiting import until
 
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
 
 CAP = 60
 """Seconds after which a waiting test fails."""

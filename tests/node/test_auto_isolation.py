@@ -12,16 +12,16 @@ import pytest
 from node_guests import EMPTY, SLEEPING
 
 from wetware import Node
-from wetware.wasm import helper_process
 from wetware.wasm.isolation import workers
-from wetware.wasm.isolation.files import landlock_version
+from wetware.wasm.system import helper_process
+from wetware.wasm.system.file_rules import landlock_version
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_processes")]
 LANDLOCK_CREATE, LANDLOCK_RESTRICT, PIDFD_OPEN = 444, 446, 434
 FAIL, KILL = 0x50000, 0x80000000
 FILTERED = """
 import asyncio, ctypes, struct, sys, wetware
-from wetware.wasm.isolation.system_calls import _ALLOW, _LOAD_NUMBER, _RETURN, _assemble, _if_any
+from wetware.wasm.system.system_calls import _ALLOW, _LOAD_NUMBER, _RETURN, _assemble, _if_any
 
 def answer(call, action):
     rules = _assemble([_LOAD_NUMBER, *_if_any([call], (_RETURN, 0, 0, action)), _ALLOW])

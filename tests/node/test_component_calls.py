@@ -31,10 +31,10 @@ from wetware.host.direct_start import start_directly
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.calls.exports import LocalExports
+from wetware.wasm.binary.component import read_component
 from wetware.wasm.component.export_calls import MAX_CONTENT_BYTES
 from wetware.wasm.component.linkage import check_component, check_import_types
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 ISOLATED = [pytest.param(mode, marks=pytest.mark.slow) for mode in ("process", "account", "auto")]
 LINE = named("mode", '(enum "fast" "very-slow")') + named("off", '(variant (case "no") (case "by" u8))')

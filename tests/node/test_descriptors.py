@@ -8,7 +8,7 @@ from node_guests import CAP, guest
 
 from wetware import Dir
 from wetware.process.reasons import Exited
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
 
 CREATE = 1
 FILE = '(data (i32.const 512) "file") (data (i32.const 528) "sub") (data (i32.const 544) "text")'

@@ -9,8 +9,8 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 
 from wetware import Node, WetwareError
 from wetware.base.uninterrupted import uninterrupted
-from wetware.wasm.loading.compiler import Compiler
-from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.compiling.compiler import Compiler
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, make_runner
 

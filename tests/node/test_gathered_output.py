@@ -9,10 +9,11 @@ import pytest
 from guests import build
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.fiber import SHORT_WRITES_BEFORE_BUFFERING
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.output_buffering import BUFFER_BYTES, BUFFER_MEMORY_EXPORT, add_output_buffering
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.compiling.rewrites.output_buffering import BUFFER_MEMORY_EXPORT, add_output_buffering
+from wetware.wasm.runtime.buffered_output import BUFFER_BYTES
+from wetware.wasm.runtime.engine import wat_to_wasm
+from wetware.wasm.runtime.fiber import SHORT_WRITES_BEFORE_BUFFERING
 from wetware.wasm.streams.outputs import FileOutput
 
 WRITER = """(module

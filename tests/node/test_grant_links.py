@@ -22,7 +22,7 @@ from wetware.errors import LocalError
 from wetware.services.blobs.local_files import scan
 from wetware.services.volumes import reserve_volume
 from wetware.wasm.python.bundle import bundle
-from wetware.wasm.wasi import setup
+from wetware.wasm.runtime import wasi_setup as setup
 
 NOTHING = b'(module (func (export "_start")))'
 

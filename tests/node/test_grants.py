@@ -11,7 +11,7 @@ from wetware import Node
 from wetware.errors import LocalError
 from wetware.node import Dir, Limits
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
 
 
 @pytest.fixture
@@ -388,7 +388,7 @@ async def test_spawn_fails_if_a_granted_directory_has_been_deleted(node, c_progr
 async def test_directory_that_the_engine_cannot_open_ends_only_that_process(files, shared, monkeypatch):
     grant = Dir(shared, "/data")
     monkeypatch.setattr(
-        "wetware.wasm.wasi.setup.open_without_links", lambda path: os.open(path / "file", os.O_PATH)
+        "wetware.wasm.runtime.wasi_setup.open_without_links", lambda path: os.open(path / "file", os.O_PATH)
     )
     reason, _ = await files("list", "/data", dirs=[grant])
     assert reason.kind == "trapped"

@@ -9,8 +9,8 @@ from node_guests import CAP, EMPTY, SPIN, guest, responsive, settled
 from wetware.errors import LimitError, LocalError
 from wetware.node import Dir, Limits
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 LIMITS = Limits(deadline=CAP, cpu=2, memory=16 << 20)
 NATURAL = Exited | Trapped | Limit

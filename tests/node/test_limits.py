@@ -26,7 +26,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.node import Limits
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
 from wetware.wasm.memory.memory_maps import MEMORY_MAP_BUDGET
-from wetware.wasm.program import Program
+from wetware.wasm.runtime.program import Program
 
 PAGE = 65536
 MIB = 1 << 20

@@ -9,7 +9,7 @@ from node_guests import CAP, guest
 
 from wetware import Dir, Node
 from wetware.process.reasons import Killed
-from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 from wetware.wasm.scheduling.loop_thread import SHORT_SLICES_FOR_AFFINITY
 from wetware.wasm.scheduling.thread_hop import MIN_THREAD_SWITCH_NS, LoopThreadThresholds
 from wetware.wasm.streams.channel import Reader

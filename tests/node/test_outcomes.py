@@ -10,8 +10,8 @@ from wetware import Node
 from wetware.errors import LimitError, LocalError
 from wetware.node import Limits, NotFoundError, NotRunnableError, UnreadableError
 from wetware.process.reasons import Exited, Limit, Trapped
-from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
-from wetware.wasm.loading.runnable import (
+from wetware.wasm.binary.module import DEFAULT_MAX_MODULE_BYTES
+from wetware.wasm.compiling.runnable import (
     ImportTypeError,
     MissingMemoryError,
     MissingStartError,

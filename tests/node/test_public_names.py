@@ -51,7 +51,7 @@ def test_importing_wetware_loads_only_the_package_and_its_table_of_moved_modules
 def test_cluster_client_imports_neither_host_nor_engine():
     loaded = modules_after("from wetware import Limits, ProcessInfo, RemoteNode, RemoteProcess, connect")
     assert "wetware.client.remote" in loaded
-    assert [name for name in loaded if name.startswith(("wetware.host", "wetware.wasm.engine"))] == []
+    assert [name for name in loaded if name.startswith(("wetware.host", "wetware.wasm.runtime.engine"))] == []
 
 
 @pytest.mark.slow

@@ -17,8 +17,8 @@ from waiting import can_read, until
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.node import Limits
 from wetware.process.reasons import Exited
+from wetware.wasm.common import abi
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, INPUT_BUFFER_BYTES
-from wetware.wasm.wasi import abi
 
 PROGRAMS = Path(__file__).parent / "stdio_programs.py"
 

@@ -10,8 +10,8 @@ from node_guests import CAP, READING, SLEEPING, SPIN, guest, responsive, settled
 from wetware import Node
 from wetware.node import Limits
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.scheduling.preemption import MAX_WAIT_SECONDS, Clock
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
+from wetware.wasm.runtime.preemption import MAX_WAIT_SECONDS, Clock
 
 MONOTONIC, REALTIME = abi.CLOCK_MONOTONIC, abi.CLOCK_REALTIME
 

@@ -10,10 +10,10 @@ from wetware.cli.inspect import inspect_bytes
 from wetware.process.reasons import MAX_FRAME_LENGTH, MAX_FRAMES, Exited, Trapped, with_backtrace
 from wetware.schema.process_capnp import ExitReason
 from wetware.spawn.process_info import exit_reason_fields, reason_of
-from wetware.wasm.engine import Engine, InvalidModuleError, wat_to_wasm
+from wetware.wasm.common.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.isolation.messages import MessageError, decode_exit_report
 from wetware.wasm.python.program import PythonProgram
-from wetware.wasm.traps import UNCAUGHT_EXCEPTION
+from wetware.wasm.runtime.engine import Engine, InvalidModuleError, wat_to_wasm
 
 CRASH = """(memory (export "memory") 1)
     (func $parse (drop (i32.load (i32.const -8)))) (func $load (call $parse))"""

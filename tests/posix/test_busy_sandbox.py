@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 from wetware import Node
 from wetware.host.subprocesses import sandbox_of
-from wetware.wasm.engine import parse_text_format
 from wetware.wasm.posix.lock_queue import LockQueue
+from wetware.wasm.runtime.engine import parse_text_format
 
 ALARM = """(module (import "ww_posix" "sig_alarm" (func $alarm (param i64 i32) (result i32)))
     (memory (export "memory") 1)

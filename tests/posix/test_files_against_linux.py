@@ -10,10 +10,10 @@ import stat
 import pytest
 from shared_files import sandbox_process
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.runtime.wasi_setup import Directory
 
 pytestmark = pytest.mark.slow
 

@@ -11,14 +11,14 @@ from shared_files import sandbox_process
 
 from wetware import Dir, Node
 from wetware.errors import InternalError, WetwareError
-from wetware.wasm.engine import parse_text_format
-from wetware.wasm.file_threads import FileThreads
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.listing import entries
 from wetware.wasm.files.nested_grants import NestedGrants
-from wetware.wasm.linux_capabilities import read_capabilities
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import entries
+from wetware.wasm.runtime.engine import parse_text_format
+from wetware.wasm.system.file_threads import FileThreads
+from wetware.wasm.system.linux_capabilities import read_capabilities
 
 BOTH_MODES = pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 

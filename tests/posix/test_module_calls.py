@@ -5,11 +5,11 @@ import re
 import pytest
 
 from wetware import Node
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.compiler import Compiler
-from wetware.wasm.loading.turns import from_elsewhere
+from wetware.wasm.common import abi
+from wetware.wasm.compiling.compiler import Compiler
+from wetware.wasm.compiling.turns import from_elsewhere
 from wetware.wasm.posix.calls import functions, processes, table
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 PARAMETERS = abi.PARAMETERS | table.PARAMETERS
 PARENT = """
@@ -189,7 +189,7 @@ async def test_subprocess_has_a_deep_stack():
 async def test_row_of_calls_without_a_loop_is_preempted(monkeypatch):
     made = []
     monkeypatch.setattr(functions, "QUICK_CALLS_NS", 0)
-    monkeypatch.setattr("wetware.wasm.fiber.SLICE_NS", 0)
+    monkeypatch.setattr("wetware.wasm.runtime.fiber.SLICE_NS", 0)
     monkeypatch.setattr(
         "wetware.wasm.posix.process.SandboxProcess.set_alarm",
         lambda process, ns: (ns and made.append(process.fiber.cpu_ns)) or 0,

@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware.wasm.common.abi import EAGAIN, EINVAL, EPERM
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.core import process_tree
 from wetware.wasm.posix.core.process_tree import ECHILD, ESRCH, ROOT_PID, ProcessTree
 from wetware.wasm.posix.core.signals import signal_set
-from wetware.wasm.wasi.abi import EAGAIN, EINVAL, EPERM
 
 SIGNALS = [2, 9, 13, 15, 17, 19, 64]
 ROOM = 12

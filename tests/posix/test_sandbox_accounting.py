@@ -5,8 +5,8 @@ from isolated_node import ON_BOTH_NODES
 from waiting import until
 
 from wetware import Node
-from wetware.wasm.engine import PULLEY_STACK_BYTES, wat_to_wasm
-from wetware.wasm.fiber import Fiber
+from wetware.wasm.runtime.engine import PULLEY_STACK_BYTES, wat_to_wasm
+from wetware.wasm.runtime.fiber import Fiber
 
 PARENT = """
 import errno, os, subprocess

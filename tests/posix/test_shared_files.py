@@ -9,6 +9,8 @@ import pytest
 from initial_files import add_initial_file
 from shared_files import FakeProcess, sandbox_process
 
+from wetware.wasm.common import abi
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.posix.calls import descriptors, paths
@@ -17,12 +19,10 @@ from wetware.wasm.posix.component_files import description_of, descriptor_of, sh
 from wetware.wasm.posix.descriptions import Description
 from wetware.wasm.posix.file_requests import perform
 from wetware.wasm.posix.process_files import CREATE
-from wetware.wasm.sandbox_access import FileRequest
+from wetware.wasm.posix.sandbox_access import FileRequest
+from wetware.wasm.runtime.wasi_setup import Directory
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.setup import Directory
 from wetware.wasm.wasi2.descriptors import file_input_stream
 from wetware.wasm.wasi2.filesystem import FILESYSTEM_TYPES_FUNCTIONS, PREOPENS
 

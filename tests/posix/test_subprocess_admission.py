@@ -13,13 +13,13 @@ from wetware.cluster.core.policy import AccountLimits
 from wetware.errors import ClosedError, LimitError
 from wetware.host.spawn_limits import limits_for_spawn
 from wetware.process.owner import Owner
-from wetware.wasm.engine import parse_text_format
 from wetware.wasm.isolation import sandbox_server
 from wetware.wasm.isolation.messages import U32, U64, encode_message
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, ToWorker, encode_file_reply
 from wetware.wasm.isolation.sandbox_server import SandboxServer
 from wetware.wasm.posix.command_loader import CommandLoader
-from wetware.wasm.sandbox_access import CommandRequest, FileInfo, FileReply, FileRequest
+from wetware.wasm.posix.sandbox_access import CommandRequest, FileInfo, FileReply, FileRequest
+from wetware.wasm.runtime.engine import parse_text_format
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 

@@ -39,8 +39,9 @@ from wetware.sandbox.session.owner import SessionOwner
 from wetware.sandbox.session.step_parts import MAX_LINKS_PER_STEP
 from wetware.sandbox.snapshots import paid_links
 from wetware.sandbox.snapshots.session_store import SessionStore
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.python import added_modules, data_package
+from wetware.wasm.loading import added_modules
+from wetware.wasm.python import data_package
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 # ruff: noqa: F811 - fixtures
 

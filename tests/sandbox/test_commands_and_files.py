@@ -25,14 +25,14 @@ from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.process.reasons import Killed
 from wetware.schema.sandbox_capnp import Sandbox
-from wetware.wasm.engine import parse_text_format
 from wetware.wasm.isolation.sandbox_messages import ToWorker
 from wetware.wasm.isolation.sandbox_server import SandboxServer
 from wetware.wasm.posix.command_loader import CommandLoader
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileReply
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.wheels import read_wheel
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileReply
-from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.runtime.engine import parse_text_format
+from wetware.wasm.runtime.wasi_setup import Directory
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 needs_bash = pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")

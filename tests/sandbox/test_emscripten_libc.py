@@ -12,15 +12,15 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import BrokenError, LocalError
+from wetware.wasm.compiling.compiler import Compiler, open_cache
 from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.emscripten import REFUSED, SAME, TRANSLATED, TRANSLATION_PREFIX
 from wetware.wasm.linking.link_record import LinkRecord
 from wetware.wasm.linking.shared_library import FUNCTION, SharedLibrary
-from wetware.wasm.loading.compiler import Compiler, open_cache
-from wetware.wasm.memory.image_memory import ImageMemories
 from wetware.wasm.python import runner
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
+from wetware.wasm.runtime.image_memory import ImageMemories
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

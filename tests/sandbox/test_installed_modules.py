@@ -16,8 +16,8 @@ from tiny_wheels import make_wheel
 from wetware.agents.async_session import AsyncSession
 from wetware.errors import LimitError
 from wetware.host import subprocesses
-from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.posix.slow_starts import NOTICE
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 

@@ -21,13 +21,13 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.packages import program_with_packages
+from wetware.wasm.compiling.spawner import Spawner
 from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation import code as worker_code
 from wetware.wasm.isolation import start_images
 from wetware.wasm.isolation.code import charge_until_freed
 from wetware.wasm.isolation.image_transfer import ImageTransfer
 from wetware.wasm.isolation.sealed_files import SealedFiles, seal_files
-from wetware.wasm.loading.spawner import Spawner
 from wetware.wasm.memory.node_memory import NodeMemory
 from wetware.wasm.python.import_inputs import UNKNOWN_INPUTS, ImportInputs, join_names, native_variables
 from wetware.wasm.python.program_files import ProgramFiles

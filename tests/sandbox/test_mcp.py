@@ -13,7 +13,7 @@ from wetware import Node
 from wetware.cli.mcp import mcp as mcp_command
 from wetware.mcp import server as mcp_server
 from wetware.wasm.python.command_files import shell_commands
-from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.runtime.wasi_setup import Directory
 
 pytest.importorskip("mcp")
 

@@ -6,7 +6,7 @@ from isolation_modes import DEFAULT_MODE_ONLY, ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
 from wetware.errors import ClosedError, LocalError
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 

@@ -5,7 +5,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.sandbox.snapshots import session_files, session_store
-from wetware.wasm.loading.compiling import UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
+from wetware.wasm.compiling.processes import UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
 from wetware.wasm.python.session_format import InvalidSessionError
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]

@@ -12,7 +12,7 @@ from threaded_programs import PRELUDE, PROGRAMS
 from wetware import Limits, Node, Serve
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Trapped
-from wetware.wasm.threads import DEADLOCK_MESSAGE
+from wetware.wasm.runtime.threads import DEADLOCK_MESSAGE
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 

@@ -27,7 +27,7 @@ import stalls
 from ww_start import START
 
 import wetware
-from wetware.wasm import helper_main, helper_process
+from wetware.wasm.system import helper_main, helper_process
 
 SOURCE = str(Path(wetware.__file__).parents[1])  # the package that is tested, compiled or not
 

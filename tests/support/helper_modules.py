@@ -1,6 +1,6 @@
 """Lets wetware's helper processes import a module of the tests, as if it were installed."""
 
-from wetware.wasm import helper_process
+from wetware.wasm.system import helper_process
 
 
 def install_for_helpers(monkeypatch, folder, name):

@@ -4,7 +4,7 @@ import copy
 import re
 
 from wetware.errors import LocalError
-from wetware.wasm.loading.binary import Cursor, leb
+from wetware.wasm.binary.cursor import Cursor, leb
 
 EDGE_NUMBERS = (0, 1, 2, 3, 4, 16, 63, 64, 127, 128, 255, 65535, 65536, 1 << 30, (1 << 31) - 1, (1 << 32) - 1)
 _HEADER_BYTES = 8

@@ -12,9 +12,9 @@ from wetware.base.system.linux import die_with_parent
 FORK_SERVER = "wetware.wasm.isolation.fork_server:main"
 MODULES = {
     FORK_SERVER: ("wetware.wasm.isolation.worker", "wetware.wasm.isolation.recipes"),
-    "wetware.wasm.loading.compile_child:main": (
-        "wetware.wasm.loading.compiler_confinement",
-        "wetware.wasm.engine",
+    "wetware.wasm.compiling.compile_child:main": (
+        "wetware.wasm.compiling.compiler_confinement",
+        "wetware.wasm.runtime.engine",
     ),
     # Only pip's libraries: its own modules read the environment, and copy names that we patch.
     "wetware.packages.guest_pip:run": (

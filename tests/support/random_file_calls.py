@@ -6,7 +6,7 @@ import stat
 from pathlib import Path
 
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.wasi.listing import entries
+from wetware.wasm.files.listing import entries
 
 SECRET = b"secret"
 NAMES = ["a", "b", "d", "e", "in", "up", "out", "abs", "loop", "fifo", "ro", ".", ".."]

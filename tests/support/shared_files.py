@@ -11,7 +11,7 @@ from wetware.wasm.limits import Limits
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
-from wetware.wasm.wasi.setup import WasiSetup
+from wetware.wasm.runtime.wasi_setup import WasiSetup
 
 
 class FakeProcess:

@@ -28,8 +28,8 @@ from wetware.tokens.errors import InvalidTokenError, NotFoundError, NotPermitted
 from wetware.tokens.preparation import prepare_templates
 from wetware.tokens.registry import Registry
 from wetware.tokens.templates import Template
+from wetware.wasm.compiling.compiled_cache import CompiledCache
 from wetware.wasm.isolation.start_images import StartImages
-from wetware.wasm.loading.compiled_cache import CompiledCache
 from wetware.wasm.python import data_package
 
 ENTRIES = {

@@ -7,10 +7,10 @@ from isolated_node import ON_BOTH_NODES
 
 from wetware import Dir, Node
 from wetware.process.reasons import Exited
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.python.resumed import _until_ended
-from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 GLOBALS = 1000
 TWICE = "(core instance (instantiate $m))" * 2
@@ -85,7 +85,7 @@ async def test_long_arguments_have_the_same_layout_as_in_wasmtime(isolation, mon
     options = {"args": ["é", ""] * 50, "env": {"A": "b=c", "D": ""}, "stdout": "capture"}
     async with Node(runners=1, features=False) as node:
         ours = await (await node.spawn(program, isolation=isolation, **options)).stdout.read()
-        monkeypatch.setattr("wetware.wasm.wasi.setup.WasiSetup.is_long", False)
+        monkeypatch.setattr("wetware.wasm.runtime.wasi_setup.WasiSetup.is_long", False)
         assert ours == await (await node.spawn(program, **options)).stdout.read()
     assert b"A=b=c\0" in ours
 

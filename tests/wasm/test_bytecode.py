@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from wetware.errors import LimitError
-from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
-from wetware.wasm.loading.cid import Cid, CidMismatchError
+from wetware.wasm.binary.cid import Cid, CidMismatchError
+from wetware.wasm.runtime.bytecode import BytecodeCache, NotCachedError
 
 
 def test_a_program_is_found_by_its_cid():

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from wetware.wasm.buffers import CHUNK_BYTES, copy_range
+from wetware.wasm.common.buffers import CHUNK_BYTES, copy_range
 from wetware.wasm.files.file_nodes import StorageSpace
 from wetware.wasm.files.file_tree import FileTree
 

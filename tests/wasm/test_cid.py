@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from wetware.errors import LocalError
-from wetware.wasm.loading.cid import Cid, CidMismatchError, InvalidCidError
+from wetware.wasm.binary.cid import Cid, CidMismatchError, InvalidCidError
 
 VECTORS = [
     (b"", "z26L4mZw1szCohpH1T53HGUzYU33DMrDPtMhSDeivtSAnSgKgLBN48ym516NYAbP2EpX9VV51CQjSTqHRsXmMnKtQ1JdqVs"),

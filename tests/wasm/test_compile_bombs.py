@@ -9,10 +9,10 @@ import pytest
 from compile_bombs import loops_over_many_variables, nested_loops
 
 from wetware import Node
-from wetware.wasm.loading import compiler as compiler_module
-from wetware.wasm.loading import compiling
-from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits
-from wetware.wasm.loading.inspection import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
+from wetware.wasm.compiling import compiler as compiler_module
+from wetware.wasm.compiling import processes as compiling
+from wetware.wasm.compiling.inspection import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
+from wetware.wasm.compiling.processes import CompileLimitError, CompileLimits
 from wetware.wasm.loading.loader import NotRunnableError
 
 BOMB = loops_over_many_variables(64 * 1024)

@@ -6,13 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from wetware.wasm.engine import configuration
-from wetware.wasm.engine_library import current_library
-from wetware.wasm.loading import compiler
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiled_cache import entry_key
-from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling import compiler
+from wetware.wasm.compiling.compiled_cache import entry_key
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.python import interpreters, sent_interpreter
+from wetware.wasm.runtime.engine import configuration
+from wetware.wasm.system.engine_library import current_library
 
 
 @pytest.mark.parametrize(("waits", "compilations"), [(True, 1), (False, 2)])

@@ -22,8 +22,8 @@ from wetware.base.system.private_directory import (
 )
 from wetware.base.system.private_paths import check_grantable, keep_private
 from wetware.errors import LocalError
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.compiled_cache import CompiledCache, entry_key
 
 CODE = bytes(range(256)) * 300
 TRAILER = 40
@@ -238,7 +238,7 @@ def test_temporary_file_stays_usable_if_it_cannot_be_moved_into_the_cache(tmp_pa
 WRITER = """
 import sys
 from pathlib import Path
-from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
+from wetware.wasm.compiling.compiled_cache import CompiledCache, entry_key
 cache = CompiledCache(Path(sys.argv[1]), max_bytes=200_000)
 bad = 0
 for turn in range(60):

@@ -13,14 +13,14 @@ import pytest
 
 from wetware.base.system.scratch import scratch_file
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.wasm.binary.module import ModuleTooLargeError
+from wetware.wasm.compiling import processes as compiling
+from wetware.wasm.compiling.child_results import decode_result, encode_result
+from wetware.wasm.compiling.compiler import Compiler
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.files.file_nodes import SavedFile
 from wetware.wasm.isolation.confinement import missing_isolation_layers
 from wetware.wasm.limits import Limits
-from wetware.wasm.loading import compiling
-from wetware.wasm.loading.child_results import decode_result, encode_result
-from wetware.wasm.loading.compiler import Compiler
-from wetware.wasm.loading.module import ModuleTooLargeError
-from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.session_format import PackList, SessionDescription

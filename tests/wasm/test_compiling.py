@@ -14,10 +14,10 @@ from helper_modules import install_for_helpers
 from waiting import until
 
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
-from wetware.wasm.engine import InvalidModuleError, compiler_message
-from wetware.wasm.loading import compiling
-from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
-from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits, CompilerProcessPool
+from wetware.wasm.compiling import processes as compiling
+from wetware.wasm.compiling.compiled_cache import CompiledCache, entry_key
+from wetware.wasm.compiling.processes import CompileLimitError, CompileLimits, CompilerProcessPool
+from wetware.wasm.runtime.engine import InvalidModuleError, compiler_message
 
 
 @pytest.fixture(autouse=True)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from wetware.wasm.component.image import split_data_segments
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.python.patches.image import split_data_segments
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 PAGE = 65536
 

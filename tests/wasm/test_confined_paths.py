@@ -15,9 +15,9 @@ from random_file_calls import SECRET, make_tree, random_calls, state_of
 from shared_files import sandbox_process
 
 from wetware import Dir
+from wetware.wasm.common import abi
 from wetware.wasm.files import confined_paths
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.wasi import abi
 
 CREATE = 1
 

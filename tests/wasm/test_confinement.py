@@ -9,11 +9,11 @@ import sys
 import pytest
 
 from wetware.process.reasons import Limit
-from wetware.wasm.isolation.files import landlock_version
 from wetware.wasm.isolation.guest import _crash_reason
-from wetware.wasm.isolation.system_calls import build_seccomp_filter
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
+from wetware.wasm.system.file_rules import landlock_version
+from wetware.wasm.system.system_calls import build_seccomp_filter
 
 ATTEMPTS = """
 import fcntl, json, mmap, os, socket, sys
@@ -21,7 +21,7 @@ from types import SimpleNamespace
 from wetware.base.system.linux import memfd_create
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.isolation.confinement import confine
-from wetware.wasm.isolation.messages import Directory
+from wetware.wasm.system.file_rules import Directory
 from wetware.wasm.limits import Limits
 
 read_only, writable, port, granted, loads_late = json.loads(sys.argv[1])
@@ -184,7 +184,7 @@ def test_code_cannot_be_changed_through_a_second_mapping_or_its_file():
 REFUSED = """
 import asyncio, ctypes, struct, sys
 import wetware
-from wetware.wasm.isolation import system_calls as calls
+from wetware.wasm.system import system_calls as calls
 
 # This filter, which workers inherit, makes one system call fail.
 number = int(sys.argv[1]) or calls._SECCOMP_SYSCALL[calls.MACHINE == "aarch64"]

@@ -4,12 +4,12 @@ import struct
 
 import pytest
 
+from wetware.wasm.files import listing
 from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.listing import Listing, Listings, entries
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.memory.host_memory import HostMemory
-from wetware.wasm.wasi import listing
-from wetware.wasm.wasi.listing import Listing, Listings, entries
-from wetware.wasm.wasi.setup import Directory, WasiSetup
+from wetware.wasm.runtime.wasi_setup import Directory, WasiSetup
 from wetware.wasm.wasi2.descriptors import Entries
 
 

@@ -13,13 +13,13 @@ import pytest
 import wetware
 from wetware.cli.checks import run_check
 from wetware.errors import BrokenError, LocalError
-from wetware.wasm import engine_library
-from wetware.wasm.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
-from wetware.wasm.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
-from wetware.wasm.helper_process import start_helper
-from wetware.wasm.loading import compiler
+from wetware.wasm.compiling import compiler
 from wetware.wasm.python import data_package
-from wetware.wasm.wasi.setup import warn_if_importable
+from wetware.wasm.runtime.wasi_setup import warn_if_importable
+from wetware.wasm.system import engine_library
+from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
+from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
+from wetware.wasm.system.helper_process import start_helper
 
 INSTALLED = current_library()
 PATCH = f"{SERIES}.0.9"

@@ -62,7 +62,7 @@ def read(tree, path):
 
 
 def names(tree, path="."):
-    from wetware.wasm.wasi.listing import entries
+    from wetware.wasm.files.listing import entries
 
     raw, complete = tree.entries(opened(tree, path, DIRECTORY), 0)
     assert complete

@@ -19,7 +19,7 @@ from wetware import Dir, Node
 from wetware.base.system.linux import pidfd_open
 from wetware.packages.declared import read_dependencies
 from wetware.packages.fetch import fetch
-from wetware.wasm.helper_process import start_helper
+from wetware.wasm.system.helper_process import start_helper
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 
@@ -127,7 +127,7 @@ def test_helper_ends_with_a_killed_node_whose_forked_child_lives(tmp_path):
     (sites / "probe.py").write_text(PROBE)
     program = """
 import os, subprocess
-from wetware.wasm.helper_process import start_helper
+from wetware.wasm.system.helper_process import start_helper
 reads, _ = os.pipe()
 helper = start_helper("probe:echo", str(reads), descriptors=[reads], stdout=subprocess.PIPE)
 assert helper.process.stdout.read(1)

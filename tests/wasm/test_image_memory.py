@@ -9,7 +9,7 @@ import pytest
 
 from wetware.wasm.memory import dirty_pages
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, DirtyPageScanner
-from wetware.wasm.memory.image_memory import ImageMemory, MemoryCopy, MemoryImage
+from wetware.wasm.runtime.image_memory import ImageMemory, MemoryCopy, MemoryImage
 from wetware.wasm.unsafe.engine import MemoryRequest
 from wetware.wasm.unsafe.memory import Mapping
 
@@ -139,8 +139,8 @@ def test_pools_hold_all_runs_that_the_gate_admits_on_64_cores():
         os.sched_getaffinity = lambda _: range(64)
         import wetware.base.system.cpus
         wetware.base.system.cpus._quota = lambda: 64
-        from wetware.wasm.scheduling.concurrency import CONCURRENT_RUNS
-        from wetware.wasm.memory import image_memory, memories, stacks
+        from wetware.wasm.runtime.concurrency import CONCURRENT_RUNS
+        from wetware.wasm.runtime import image_memory, memories, stacks
         pools = image_memory.MAX_POOLED_MEMORIES, memories.MAX_POOLED_MEMORIES // 2, stacks.MAX_POOLED_STACKS
         assert min(pools) > CONCURRENT_RUNS == 128, (pools, CONCURRENT_RUNS)
     """

@@ -2,7 +2,7 @@
 
 import struct
 
-from wetware.wasm.python.immortal import IMMORTAL_REFCOUNT, OBJECT_LIST_MARKER, make_immortal
+from wetware.wasm.python.patches.immortal import IMMORTAL_REFCOUNT, OBJECT_LIST_MARKER, make_immortal
 
 
 def references(memory, place):

@@ -13,8 +13,8 @@ SRC = Path(__file__).parents[2] / "src"
 PROGRAM = """
 import os, shutil, sys
 import wetware
-from wetware.wasm.installation import InstallationReplacedError, guard_imports
-from wetware.wasm.loading.compiling import _Child
+from wetware.wasm.system.installation import InstallationReplacedError, guard_imports
+from wetware.wasm.compiling.processes import _Child
 
 package = os.path.dirname(wetware.__file__)
 guard_imports()

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 from memory_cluster import until
 
 from wetware import Node
-from wetware.wasm.engine import MAX_DEFERRED_STORES, Engine
-from wetware.wasm.memory.image_memory import ImageMemories
+from wetware.wasm.runtime.engine import MAX_DEFERRED_STORES, Engine
+from wetware.wasm.runtime.image_memory import ImageMemories
 
 
 async def test_closed_node_leaves_no_engine_behind():

@@ -4,9 +4,9 @@ import pytest
 import wasmtime
 
 from wetware.errors import LocalError
-from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.shared_library import SharedLibrary
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 THROW_A, THROW_B = "i32.const 7 throw $a", "i32.const 8 throw $b"
 CASES = {

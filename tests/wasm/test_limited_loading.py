@@ -15,18 +15,19 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from wetware import Node
 from wetware.base.system.linux import memfd_create
 from wetware.errors import LimitError
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.cursor import leb, name_bytes
+from wetware.wasm.compiling import child_calls, child_results, compiler, inspection, turns
+from wetware.wasm.compiling.processes import BACKGROUND_LIMITS, UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
+from wetware.wasm.compiling.turns import Turns, current_turn, on_behalf_of
 from wetware.wasm.isolation import code as worker_code
-from wetware.wasm.loading import child_calls, child_results, compiler, inspection, loader, turns
-from wetware.wasm.loading.binary import leb, name_bytes
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiling import BACKGROUND_LIMITS, UNTRUSTED_PROGRAM_LIMITS, CompilerProcessPool
+from wetware.wasm.loading import loader
 from wetware.wasm.loading.loader import NotRunnableError
-from wetware.wasm.loading.turns import Turns, current_turn, on_behalf_of
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import MemoryImage
 from wetware.wasm.python import linked_interpreter, preloading, runner, unpacking
 from wetware.wasm.python.bundle import BundleError, create_archive
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 TINY = b'(module (func (export "_start")))'
 SPARSE = TINY[:-1] + b'(memory 16) (memory 1) (data (i32.const 0) "a") (data (i32.const 1000000) "b"))'
@@ -55,7 +56,7 @@ def with_native_module(static_bytes, text=b"(module)"):
 async def test_text_modules_and_components_are_parsed_outside_the_node(node, monkeypatch):
     monkeypatch.setattr(inspection, "read_module", forbidden)
     monkeypatch.setattr(inspection, "wat_to_wasm", forbidden)
-    monkeypatch.setattr("wetware.wasm.component.reader.read_component", forbidden)
+    monkeypatch.setattr("wetware.wasm.binary.component.read_component", forbidden)
     assert await (await node.spawn(LARGE)).wait() == 0
     with pytest.raises(NotRunnableError, match="missing export: wasi:cli/run"):
         await node.load(wat_to_wasm(b"(component)"))

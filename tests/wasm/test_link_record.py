@@ -2,13 +2,13 @@
 
 import pytest
 
-from wetware.wasm.component.index_spaces import section
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.cursor import name_bytes
+from wetware.wasm.binary.index_spaces import section
 from wetware.wasm.linking.link_record import LinkRecord
 from wetware.wasm.linking.shared_library import UnlinkableError
-from wetware.wasm.loading.binary import name_bytes
+from wetware.wasm.loading import added_modules
 from wetware.wasm.memory.dirty_pages import OwnedFile
-from wetware.wasm.python import added_modules
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 COMPONENT = wat_to_wasm(b"(component (core module $m) (core instance (instantiate $m)))")
 

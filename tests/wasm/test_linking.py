@@ -7,7 +7,6 @@ import pytest
 import wasmtime
 
 from wetware.errors import LocalError
-from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
@@ -17,6 +16,7 @@ from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK, SharedLibrary, 
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import START_EXPORT, export_start_without_zeroing
 from wetware.wasm.linking.units import split_into_compilation_units
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
 
 BASES = '(import "env" "__memory_base" (global i32)) (import "env" "__table_base" (global i32))'
 MEMORY = '(import "env" "memory" (memory 0)) (import "env" "__indirect_function_table" (table 0 funcref))'

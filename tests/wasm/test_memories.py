@@ -11,10 +11,10 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
-from wetware.wasm.engine import Engine, wat_to_wasm
-from wetware.wasm.hostcall import CURRENT_FIBERS
-from wetware.wasm.memory.image_memory import ImageMemories, ImageMemory, MemoryImage
-from wetware.wasm.memory.memories import (
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
+from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
+from wetware.wasm.runtime.image_memory import ImageMemories, ImageMemory, MemoryImage
+from wetware.wasm.runtime.memories import (
     HEADROOM_BYTES,
     MAX_POOLED_MEMORIES,
     PAGE_BYTES,

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from wetware import Limits, Node
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited
-from wetware.wasm.loading.types import PAGE_SIZE, MemoryType, TableType
+from wetware.wasm.binary.types import PAGE_SIZE, MemoryType, TableType
 from wetware.wasm.memory.memory_budget import TABLE_ELEMENT_BYTES, MemoryLimitError, memory_budget
 
 MB = 1 << 20

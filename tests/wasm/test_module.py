@@ -7,9 +7,9 @@ import wasmtime
 
 from guests import build
 from wetware.errors import LimitError, LocalError
-from wetware.wasm.loading import module as module_file
-from wetware.wasm.loading.binary import leb
-from wetware.wasm.loading.module import (
+from wetware.wasm.binary import module as module_file
+from wetware.wasm.binary.cursor import leb
+from wetware.wasm.binary.module import (
     MalformedModuleError,
     MemoryType,
     ModuleKind,
@@ -19,7 +19,7 @@ from wetware.wasm.loading.module import (
     kind_of,
     read_module,
 )
-from wetware.wasm.loading.types import FuncType, TableType
+from wetware.wasm.binary.types import FuncType, TableType
 
 EMPTY = b"\0asm\1\0\0\0"
 

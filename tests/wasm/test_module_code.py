@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from wetware.errors import BrokenError, LimitError
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiled_cache import CompiledCache
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.compiled_cache import CompiledCache
 from wetware.wasm.python import module_code
 from wetware.wasm.python.module_code import ModuleBytecodeCache, code_cache_key
 

@@ -11,9 +11,9 @@ from test_module import EVERYTHING, SHAPES
 
 from guests import build
 from wetware.errors import WetwareError
-from wetware.wasm.loading.instructions import GrowInstructionFinder, UnknownInstructionError
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
+from wetware.wasm.binary.instructions import GrowInstructionFinder, UnknownInstructionError
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 
 EMPTY = b"\0asm\1\0\0\0"
 

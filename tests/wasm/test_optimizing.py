@@ -4,9 +4,9 @@ import shutil
 
 import pytest
 
-from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.index_spaces import CORE_MODULE, IndexSpaces, section
 from wetware.wasm.python.optimizing import optimize
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 SMALL = wat_to_wasm(b'(module (func (export "a")))')
 LARGE = wat_to_wasm(b'(module (func (export "b") (result i32) (i32.add (i32.const 1) (i32.const 2))))')

@@ -3,9 +3,9 @@
 import pytest
 import wasmtime
 
-from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
-from wetware.wasm.loading.preemption_checks import add_preemption_checks
-from wetware.wasm.loading.preparation import prepare
+from wetware.wasm.compiling.rewrites.preemption_checks import add_preemption_checks
+from wetware.wasm.compiling.rewrites.preparation import prepare
+from wetware.wasm.runtime.engine import InvalidModuleError, wat_to_wasm
 
 PAIR = "(i32.const 7) (i64.const 15)"
 

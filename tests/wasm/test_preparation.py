@@ -4,11 +4,11 @@ import pytest
 
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
-from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.compiling.rewrites.output_buffering import BUFFER_MEMORY_EXPORT
+from wetware.wasm.compiling.rewrites.preparation import START_EXPORT, is_start_function_deferred, prepare
 from wetware.wasm.loading.loader import NotRunnableError
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
-from wetware.wasm.loading.preparation import START_EXPORT, is_start_function_deferred, prepare
+from wetware.wasm.runtime.engine import InvalidModuleError, wat_to_wasm
 
 WASI = '(import "wasi_snapshot_preview1" '
 WRITE = WASI + '"fd_write" (func $write (param i32 i32 i32 i32) (result i32)))'

@@ -13,7 +13,6 @@ from tiny_wheels import make_wheel
 from wetware.errors import BrokenError, LimitError
 from wetware.packages.build import build
 from wetware.packages.declared import read_dependencies
-from wetware.wasm import helper_process
 from wetware.wasm.python.bundle import (
     MAX_BUNDLE_BYTES,
     BundleError,
@@ -23,6 +22,7 @@ from wetware.wasm.python.bundle import (
     unbundle,
 )
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
+from wetware.wasm.system import helper_process
 
 pytestmark = pytest.mark.slow
 

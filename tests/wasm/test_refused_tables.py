@@ -6,9 +6,9 @@ import pytest
 
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.refused_tables import report_refused_table_growth
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.compiling.rewrites.refused_tables import report_refused_table_growth
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 SMALL = Limits(memory=1 << 20)
 UNREACHABLE = Trapped("unreachable instruction executed")

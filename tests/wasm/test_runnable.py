@@ -5,8 +5,9 @@ import wasmtime
 
 from guests import build
 from wetware.errors import LocalError
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.runnable import (
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.common.abi import MODULE_NAME
+from wetware.wasm.compiling.runnable import (
     PROVIDED_IMPORTS,
     ImportTypeError,
     MissingMemoryError,
@@ -16,7 +17,6 @@ from wetware.wasm.loading.runnable import (
     check_runnable,
     module_requirements,
 )
-from wetware.wasm.wasi.abi import MODULE_NAME
 
 
 def problems(text):

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.errors import LocalError
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.compiled_cache import CompiledCache, entry_key
 from wetware.wasm.isolation import shell_code
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 
 
 class FakeShell:

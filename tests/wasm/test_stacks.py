@@ -7,9 +7,9 @@ import sys
 import pytest
 
 from wetware import Node
-from wetware.wasm.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
-from wetware.wasm.memory import stacks
-from wetware.wasm.memory.stacks import MAX_POOLED_STACKS, Stacks
+from wetware.wasm.runtime import stacks
+from wetware.wasm.runtime.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
+from wetware.wasm.runtime.stacks import MAX_POOLED_STACKS, Stacks
 
 EMPTY = wat_to_wasm(b'(module (func (export "_start")))')
 

@@ -8,25 +8,25 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.process.reasons import Exited, Trapped
-from wetware.wasm import threads
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.common.value_types import Signature
 from wetware.wasm.component.linkage import ComponentLinkage, check_component, check_import_types
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.engine import Engine, wat_to_wasm
-from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.limits import Limits
-from wetware.wasm.loading.bytecode import BytecodeCache
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.memory.image_memory import ImageMemories, MemoryImage
 from wetware.wasm.memory.memory_maps import MEMORY_MAP_BUDGET
 from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
 from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.runner import Runner
+from wetware.wasm.runtime import threads
+from wetware.wasm.runtime.bytecode import BytecodeCache
+from wetware.wasm.runtime.engine import Engine, wat_to_wasm
+from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
+from wetware.wasm.runtime.image_memory import ImageMemories, MemoryImage
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.unsafe.component import Export
 from wetware.wasm.unsafe.engine import MemoryRequest
-from wetware.wasm.value_types import Signature
 
 PAGE = 65536
 PAGES = 32
@@ -290,7 +290,7 @@ def test_only_the_python_interpreter_may_import_the_threads_interface():
 
 
 def test_epoch_tick_while_a_guest_waits_does_not_preempt_it_when_it_resumes(start, linkage, monkeypatch):
-    monkeypatch.setattr("wetware.wasm.fiber.SLICE_NS", 1 << 60)
+    monkeypatch.setattr("wetware.wasm.runtime.fiber.SLICE_NS", 1 << 60)
     fiber = start(f"{WAIT} (loop)")  # a loop checks the epoch
     linkage.engine.tick()
     fiber.threads.unpark(16, 1)

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from wetware.wasm.scheduling.preemption import MIN_SLICE_SECONDS, TICK_SECONDS
+from wetware.wasm.runtime.preemption import MIN_SLICE_SECONDS, TICK_SECONDS
 from wetware.wasm.scheduling.thread_hop import (
     MAX_MEASUREMENT_NS,
     MAX_THREAD_SWITCH_NS,

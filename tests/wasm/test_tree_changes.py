@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 from initial_files import add_initial_file
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
@@ -20,7 +21,6 @@ from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation.file_mirror import FileMirror
 from wetware.wasm.isolation.messages import U64, encode_message
 from wetware.wasm.limits import Limits
-from wetware.wasm.wasi import abi
 
 PATHS = ["a", "b", "a/a", "a/b", "b/a", "tmp/a", "tmp/b", "tmp/a/a", "mnt", "mnt/data", "mnt/data/a"]
 PATHS += ["tmp/.local", "tmp/.local/bin", "tmp/.local/bin/a", "usr/cache/a"]

@@ -6,9 +6,9 @@ import pytest
 from wasmtime import Engine, Instance, Module, Store
 
 from wetware import Node
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading import unrolling
-from wetware.wasm.loading.unrolling import MAX_BODY_BYTES, SMALL_MODULE_BYTES, unroll
+from wetware.wasm.compiling.rewrites import unrolling
+from wetware.wasm.compiling.rewrites.unrolling import MAX_BODY_BYTES, SMALL_MODULE_BYTES, unroll
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 FUNCTIONS = 12
 """The number of generated functions per module."""

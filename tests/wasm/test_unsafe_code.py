@@ -27,9 +27,9 @@ PLAIN_CTYPES = {
 CTYPES_USERS = {
     **dict.fromkeys(("base/system/linux.py", "cli/checks.py", "host/heap.py"), PLAIN_CTYPES),
     **dict.fromkeys(("wasm/files/confined_paths.py", "wasm/files/kernel_stat.py"), PLAIN_CTYPES),
-    "wasm/linux_capabilities.py": PLAIN_CTYPES | {"PyDLL"},
+    "wasm/system/linux_capabilities.py": PLAIN_CTYPES | {"PyDLL"},
     # These two take the address of the host's own data, for the kernel and for a comparison.
-    "wasm/isolation/system_calls.py": PLAIN_CTYPES | {"addressof"},
+    "wasm/system/system_calls.py": PLAIN_CTYPES | {"addressof"},
     "bench/thread_states.py": {"addressof", "c_char", "pythonapi"},
     "wasm/unsafe/capi.py": PLAIN_CTYPES | {"PyDLL", "CFUNCTYPE", "POINTER", "Array", "cast", "c_void_p"},
 }
@@ -87,10 +87,10 @@ def test_only_one_module_can_reach_memory_by_its_address(suspects):
 @pytest.mark.parametrize(
     ("name", "text"),
     [
-        ("wasm/fiber.py", "import ctypes"),
-        ("wasm/fiber.py", "from wetware.wasm.unsafe import capi"),
-        ("wasm/fiber.py", "from wetware.wasm.unsafe.memory import read_native"),
-        ("wasm/fiber.py", "region._point_at(1, 2, 3)"),
+        ("wasm/runtime/fiber.py", "import ctypes"),
+        ("wasm/runtime/fiber.py", "from wetware.wasm.unsafe import capi"),
+        ("wasm/runtime/fiber.py", "from wetware.wasm.unsafe.memory import read_native"),
+        ("wasm/runtime/fiber.py", "region._point_at(1, 2, 3)"),
         ("host/heap.py", "from ctypes import c_int"),
         ("host/heap.py", "import ctypes as c"),
         ("host/heap.py", "ctypes.cast(1, 2)"),

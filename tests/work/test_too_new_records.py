@@ -13,7 +13,7 @@ from wetware.base.versions import CURRENT_VERSION, OutdatedNodesError, TooNewErr
 from wetware.kv.internal_records import InternalRecords
 from wetware.tokens.credentials import TokenRecord
 from wetware.tokens.registry import Registry
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.work.core.functions import STATE_PREFIX
 from wetware.work.core.records import Job, QueueConfig
 from wetware.work.core.replicas import VERSION_PREFIX

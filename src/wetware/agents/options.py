@@ -19,7 +19,7 @@ from wetware.sandbox.run import RunSpec, with_default_limits
 from wetware.spawn.calls.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of
-from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.runtime.wasi_setup import Directory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

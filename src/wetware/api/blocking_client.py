@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.pool.pool import PoolRunSpec
     from wetware.sandbox.result import Result
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["BlockingClient", "BlockingFunctions", "BlockingJobs", "BlockingStore", "ConnectOptions"]
 

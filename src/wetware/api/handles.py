@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.commands import Command, CommandInput, CommandOptions
     from wetware.sandbox.result import Result
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
-    from wetware.wasm.sandbox_access import FileOperation
+    from wetware.wasm.posix.sandbox_access import FileOperation
 
 __all__ = ["AsyncCommand", "AsyncCommands", "SandboxFiles"]
 

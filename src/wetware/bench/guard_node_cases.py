@@ -28,7 +28,7 @@ from wetware.process.reasons import Exited
 from wetware.raft.node.store import MemoryLog
 from wetware.schema.core_capnp import Executor, Session
 from wetware.schema.store_capnp import Store
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.work.access import NodeAccess
 from wetware.work.jobs import Jobs
 from wetware.work.node.accounts import WorkAccounts

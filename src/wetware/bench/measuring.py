@@ -21,7 +21,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import TypeVar
 
-from wetware.wasm.engine_library import current_library
+from wetware.wasm.system.engine_library import current_library
 
 __all__ = [
     "available_cpus",

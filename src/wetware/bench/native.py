@@ -27,7 +27,7 @@ from wetware.node import Node
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from wetware.wasm.program import Program as Loaded
+    from wetware.wasm.runtime.program import Program as Loaded
 
 __all__ = ["KERNELS", "compare_with_native"]
 

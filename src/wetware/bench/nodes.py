@@ -27,7 +27,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.errors import LocalError
-from wetware.wasm.engine_library import LIBRARY_VARIABLE
+from wetware.wasm.system.engine_library import LIBRARY_VARIABLE
 
 __all__ = ["Fleet", "StartedNode", "started_nodes", "stop_process"]
 

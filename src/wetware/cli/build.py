@@ -157,7 +157,7 @@ def build(
             waiting.begin(message, after=1.0)
             content = _compile_to_wasm(found)
     _write(path, content)
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
     return BuildResult(
         path, str(Cid.of(content)), len(content), found.language, time.perf_counter() - started, wheels
@@ -284,9 +284,9 @@ def _build_python(
 
 
 def _compile_to_wasm(source: Source) -> bytes:
+    from wetware.wasm.binary.module import read_module
+    from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable
     from wetware.wasm.loading.loader import NotRunnableError
-    from wetware.wasm.loading.module import read_module
-    from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable
 
     with scratch_folder() as scratch:
         output = Path(scratch, "program.wasm")

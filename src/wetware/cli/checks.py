@@ -116,13 +116,13 @@ def _check_engine() -> Outcome:
     import asyncio
 
     from wetware import Node
-    from wetware.wasm.engine_library import (
+    from wetware.wasm.system.engine_library import (
         LIBRARY_VARIABLE,
         current_library,
         inspect_library,
         newer_installed_library,
     )
-    from wetware.wasm.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
+    from wetware.wasm.system.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
 
     async def run() -> int:
         async with Node() as node:
@@ -163,7 +163,7 @@ def _check_isolation() -> Outcome:
 
 
 def _check_guard_pages() -> Outcome:
-    from wetware.wasm.memory.memories import has_address_space
+    from wetware.wasm.runtime.memories import has_address_space
 
     if not has_address_space():
         todo = "ulimit -v unlimited"
@@ -180,7 +180,7 @@ def _check_guard_pages() -> Outcome:
 
 
 def _check_cache_disk_space() -> Outcome:
-    from wetware.wasm.loading.compiled_cache import CompiledCache
+    from wetware.wasm.compiling.compiled_cache import CompiledCache
 
     directory = CompiledCache().directory
     free = shutil.disk_usage(directory).free

@@ -26,8 +26,8 @@ from wetware.cli.loading import INSPECT_HINT, SERVE_EXAMPLE, translate_load_erro
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError, NotRunnableError
 from wetware.process.reasons import Exited, Trapped, with_backtrace
+from wetware.wasm.common.abi import FILETYPE_CHARACTER_DEVICE
 from wetware.wasm.streams.inputs import CLOSED_INPUT
-from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -183,7 +183,7 @@ def _runs_single_module(request: RunRequest) -> bool:
     """Return whether the node will run only one plain WebAssembly module (not a component)."""
     if request.executor or request.serve is not None:
         return False
-    from wetware.wasm.loading.module import ModuleKind, kind_of
+    from wetware.wasm.binary.module import ModuleKind, kind_of
 
     if isinstance(request.program, bytes):
         return kind_of(request.program) is ModuleKind.CORE
@@ -201,7 +201,7 @@ async def _load_and_run(
     on_loaded: Callable[[], object],
 ) -> RunResult:
     from wetware import Node
-    from wetware.wasm.loading.turns import load_for_isolation
+    from wetware.wasm.compiling.turns import load_for_isolation
 
     outputs = _OutputStreams(raw=request.raw_output)
     async with Node(
@@ -323,7 +323,7 @@ def unrunnable_program_hint(request: RunRequest) -> str:
     program = request.program
     if not isinstance(program, bytes):
         if program.name == "spin.toml":
-            from wetware.wasm.loading.runnable import SPIN_ADVICE
+            from wetware.wasm.compiling.runnable import SPIN_ADVICE
 
             return f"wetware does not read Spin's manifests; {SPIN_ADVICE}"
         if program.suffix in _SOURCE_SUFFIXES or any((program / file).is_file() for file in _PROJECT_FILES):

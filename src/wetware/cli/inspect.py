@@ -20,8 +20,8 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.wasm.binary.module import ModuleInfo
     from wetware.wasm.component.own_functions import OwnFunctions
-    from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Inspection", "group_wasi_imports", "inspect", "inspect_bytes"]
 
@@ -182,9 +182,9 @@ def _inspect_source(path: Path) -> Inspection:
 def inspect_bytes(name: str, content: bytes) -> Inspection:
     """Inspect the content of a program file."""
     from wetware.base.text import strip_bom
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
-    from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.binary.module import ModuleKind, kind_of, read_module
+    from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
     from wetware.wasm.python.bundle import is_bundle
 
     if is_bundle(content):
@@ -215,9 +215,9 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
 
 
 def _inspect_component(name: str, content: bytes, binary: bytes, kind: str) -> Inspection:
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.binary.component import read_component
     from wetware.wasm.component.linkage import capability_name, check_component
-    from wetware.wasm.component.reader import read_component
-    from wetware.wasm.loading.cid import Cid
 
     info = read_component(binary)
     problems, functions = [str(problem) for problem in check_component(info)], None
@@ -267,7 +267,7 @@ def _load_component(component: bytes) -> tuple[list[str], OwnFunctions | None]:
 
 
 def _inspect_bundle(name: str, content: bytes) -> Inspection:
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
     from wetware.wasm.python.bundle import unbundle
 
     inspection = Inspection(name, str(Cid.of(content)), "Python program", len(content), [])
@@ -284,13 +284,13 @@ def _inspect_bundle(name: str, content: bytes) -> Inspection:
 
 
 def _wat_to_wasm(text: bytes) -> bytes:
-    from wetware.wasm.engine import wat_to_wasm
+    from wetware.wasm.runtime.engine import wat_to_wasm
 
     return wat_to_wasm(text)
 
 
 def _non_wasi_imports(info: ModuleInfo) -> list[tuple[str, str, str]]:
-    from wetware.wasm.wasi.abi import MODULE_NAME
+    from wetware.wasm.common.abi import MODULE_NAME
 
     return [
         (wanted.module, wanted.name, f"{wanted.kind} {wanted.type}")

@@ -12,13 +12,13 @@ from wetware.capnp.rpc.vat import local
 from wetware.cli.exit_codes import ExitCode
 from wetware.errors import NotRunnableError, RemoteError
 from wetware.host.exports import ExportServer
-from wetware.wasm.loading.runnable import MissingStartError
+from wetware.wasm.compiling.runnable import MissingStartError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware import Process, Program
-    from wetware.wasm.value_types import ValueType
+    from wetware.wasm.common.value_types import ValueType
 
 __all__ = ["invoke", "parse_invocation", "print_result", "refuse_core_module"]
 

@@ -80,7 +80,7 @@ def mcp(
         from wetware.node import Node
         from wetware.wasm.limits import Limits
         from wetware.wasm.python.command_files import shell_commands
-        from wetware.wasm.wasi.setup import Directory
+        from wetware.wasm.runtime.wasi_setup import Directory
 
         async with Node(standby=1) as node:
             dirs = [Directory(grant.host, grant.guest, writable=grant.writable) for grant in dir]

@@ -73,7 +73,7 @@ class _Scrape(Collector):
         self._metrics = metrics
 
     def collect(self) -> Iterator[Family]:
-        from wetware.wasm.engine import WASMTIME_VERSION
+        from wetware.wasm.runtime.engine import WASMTIME_VERSION
 
         versions = {"version": __version__, "engine": f"wasmtime {WASMTIME_VERSION}"}
         yield InfoMetricFamily("wetware", "The versions of this node.", versions)

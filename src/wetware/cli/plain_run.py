@@ -26,7 +26,7 @@ def run_fast_path(arguments: list[str]) -> int | None:
     if any(name.startswith(_OPTION_VARIABLE_PREFIXES) for name in os.environ):
         return None
     try:
-        from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
+        from wetware.wasm.system.asyncio_without_tls import import_asyncio_without_tls
 
         import_asyncio_without_tls()
         from wetware.cli.embedded import RunRequest

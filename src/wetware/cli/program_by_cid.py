@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from wetware.admin.fleet import Fleet
     from wetware.client.remote import RemoteNode
     from wetware.schema.process_capnp import BytecodeCache
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
 __all__ = ["cid_of", "fetch", "find_cache_with_program"]
 
@@ -30,7 +30,7 @@ def cid_of(file: str) -> Cid | None:
     """
     if len(file) < _MIN_CID_LENGTH or file[0] not in "zb" or not file.isalnum() or Path(file).exists():
         return None
-    from wetware.wasm.loading.cid import Cid, InvalidCidError
+    from wetware.wasm.binary.cid import Cid, InvalidCidError
 
     try:
         return Cid.parse(file)

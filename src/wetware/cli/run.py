@@ -174,7 +174,7 @@ def run(
         raise click.UsageError("--serve and --invoke cannot be used together")
     cid = None if shell or code else cid_of(file)
     if cid is None and http is None and tcp is None and serve is None and not objects:
-        from wetware.wasm.asyncio_without_tls import import_asyncio_without_tls
+        from wetware.wasm.system.asyncio_without_tls import import_asyncio_without_tls
 
         import_asyncio_without_tls()
     from wetware.cli.embedded import RunRequest
@@ -278,7 +278,7 @@ def read_program(stream: BinaryIO) -> bytes:
     program = stream.read(MAX_PIPED_PROGRAM_BYTES + 1)
     if len(program) > MAX_PIPED_PROGRAM_BYTES:
         raise click.UsageError(f"the program on stdin is too large (maximum {MAX_PIPED_PROGRAM_BYTES} bytes)")
-    from wetware.wasm.loading.module import ModuleKind, kind_of
+    from wetware.wasm.binary.module import ModuleKind, kind_of
 
     return _bundle_if_python_source(program) if kind_of(program) is ModuleKind.OTHER else program
 
@@ -286,7 +286,7 @@ def read_program(stream: BinaryIO) -> bytes:
 def _bundle_if_python_source(content: bytes) -> bytes:
     """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
     from wetware.base.text import strip_bom
-    from wetware.wasm.loading.file_types import SNIFF_BYTES, may_be_python
+    from wetware.wasm.binary.file_types import SNIFF_BYTES, may_be_python
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
 
     source = strip_bom(content)

@@ -252,7 +252,7 @@ async def _serve(
     from wetware.cli.loop_errors import LoopErrorHandler, raise_open_file_limit
     from wetware.cli.membership_log import log_membership_events
     from wetware.cluster.keys.key_paths import load_ring
-    from wetware.wasm.installation import guard_imports
+    from wetware.wasm.system.installation import guard_imports
 
     def warn(message: str) -> None:
         log.emit("warning", message, message=message)

@@ -57,8 +57,8 @@ from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.spec import SERVE_GRANT, VOLUME_PREFIX, HostActorSpec, SpawnSpec, unwrap_actors
 from wetware.spawn.wire import ProgramForFiles, new_spawn_request
 from wetware.spawn.wire_limits import decode_limits
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.limits import Limits
-from wetware.wasm.loading.cid import Cid
 from wetware.work_methods import RemoteWorkMethods
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ if TYPE_CHECKING:
     from wetware.spawn.actors import Actor
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.spec import IsolationMode
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
     ProgramGiven: TypeAlias = (
         bytes | str | os.PathLike[str] | Cid | Program | ProgramSource | RemoteSession | ProgramForFiles

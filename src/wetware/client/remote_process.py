@@ -25,7 +25,7 @@ from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import process_info_from_wire, reason_of
 from wetware.spawn.spec import as_process
 from wetware.spawn.usage import RemoteUsage
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode

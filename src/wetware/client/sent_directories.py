@@ -27,7 +27,7 @@ from wetware.errors import LocalError, RemoteError
 from wetware.services.blobs.client import ProgressReceiver, blobs_of
 from wetware.services.blobs.local_files import scan_in_thread
 from wetware.services.blobs.local_source import LocalSource
-from wetware.wasm.wasi.setup import Directory
+from wetware.wasm.runtime.wasi_setup import Directory
 
 if TYPE_CHECKING:
     import os

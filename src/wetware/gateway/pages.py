@@ -25,7 +25,7 @@ from wetware.gateway.page_headers import UPGRADE, Headers, encode_head, inward_h
 from wetware.kept.records import NoSandboxError
 from wetware.sandbox.ports import connect_port, receive_all, send_all, write_part
 from wetware.services.http.core.response_parser import ResponseParser, ResponseSyntaxError
-from wetware.wasm.sandbox_access import PORT_PART_BYTES
+from wetware.wasm.posix.sandbox_access import PORT_PART_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterator

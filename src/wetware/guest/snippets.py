@@ -548,7 +548,9 @@ class SnippetRunner:
     def _detach_stdin(self) -> None:
         """Separate descriptor 0 from the requests, and keep it open for all snippets."""
         host.put_file(snippet_request.STDIN_PATH, b"")
-        host.duplicate_descriptor(-1)  # or `open(0).read()` would close it (`wasm/component/duplicates.py`)
+        host.duplicate_descriptor(
+            -1
+        )  # or `open(0).read()` would close it (`wasm/python/patches/duplicates.py`)
 
     def _open_stdin(self, content: bytes) -> None:
         """Give the snippet its standard input. An empty one is reused, because creating one is slow."""

@@ -1,6 +1,6 @@
 """Coordinates a guest's threads with the end of a snippet, the end of the program, and saving a session.
 
-`threading` itself is CPython's own, over the host's threads (`wasm/threads.py`).
+`threading` itself is CPython's own, over the host's threads (`wasm/runtime/threads.py`).
 
 Invariants:
 

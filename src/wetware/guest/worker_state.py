@@ -1,7 +1,8 @@
 """Gives each worker of a process pool its own working directory and global random number generators.
 
 A generator's state is a range of memory inside its object, which the interpreter exchanges whenever threads
-switch (`wasm/component/contexts.py`). So names such as `from random import random` follow the worker, too.
+switch (`wasm/python/patches/contexts.py`). So names such as `from random import random` follow the worker,
+too.
 
 Source: CPython 3.14, `Modules/_randommodule.c`; numpy 2, `random/mtrand.pyx` and `random/_mt19937.pyx`.
 """

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.schema.process_capnp import BytecodeCache_Server
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.loading.bytecode import BytecodeCache as ProgramCache
+    from wetware.wasm.runtime.bytecode import BytecodeCache as ProgramCache
 
 __all__ = ["BytecodeFacade"]
 

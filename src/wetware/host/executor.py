@@ -60,20 +60,20 @@ from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.waiting import deadline_excluding_approval_waits
-from wetware.wasm.engine import Engine
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.files.nested_grants import warn_of_nested_grants
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME, NodeMemory, default_node_memory_limit
 from wetware.wasm.posix.launcher import python_handlers
+from wetware.wasm.runtime.engine import Engine
+from wetware.wasm.runtime.fiber import Fiber
+from wetware.wasm.runtime.wasi_setup import WasiSetup, normalize_granted_directories
 from wetware.wasm.scheduling.scheduler import Scheduler
 from wetware.wasm.scheduling.signal_mask import check_recursion_headroom
 from wetware.wasm.streams.inputs import Input
 from wetware.wasm.streams.outputs import FileOutput, Output
 from wetware.wasm.streams.shared_output import SharedOutput
-from wetware.wasm.wasi.setup import WasiSetup, normalize_granted_directories
 
 if TYPE_CHECKING:
     from wetware.capnp.runtime import Server

@@ -50,11 +50,11 @@ from wetware.spawn.lineage import Lineage
 from wetware.spawn.process_info import exit_reason_fields, info_fields
 from wetware.spawn.wire import decode_spawn_arguments, session_arguments
 from wetware.spawn.wire_limits import decode_limits
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.spawner import Spawner
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.limits import DEFAULT_LIMITS
-from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError
-from wetware.wasm.loading.spawner import Spawner
-from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.streams.outputs import RetainedOutput
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits as ProcessLimits
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["ExecutorFacade", "ProcessFacade", "local_process_of"]
 

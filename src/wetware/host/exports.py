@@ -28,8 +28,8 @@ from wetware.process.reasons import Trapped
 from wetware.process.stimuli import Kill
 from wetware.spawn.calls.exports import Exports, LocalExports
 from wetware.wasm.component.export_calls import HEADER, MAX_CONTENT_BYTES, Outcome
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
+from wetware.wasm.runtime.fiber import Fiber
 from wetware.wasm.streams.channel import Channel
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from wetware.host.process import Process
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields as Reply
-    from wetware.wasm.value_types import FunctionType
+    from wetware.wasm.common.value_types import FunctionType
 
 __all__ = ["ExportServer", "offer_exports"]
 

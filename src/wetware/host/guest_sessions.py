@@ -57,8 +57,8 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import MonitorHandler
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.volumes import VolumeServer
-    from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.loader import Loader
+    from wetware.wasm.runtime.bytecode import BytecodeCache
 
 __all__ = ["Guests", "TaskStarter"]
 

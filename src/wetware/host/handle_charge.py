@@ -27,7 +27,7 @@ from wetware.host.buffer_charge import FREE_BYTES, MIN_LIMIT_BYTES
 if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.wasm.loading.loader import Loader
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["HandleCharge", "Payer", "charge_for"]
 

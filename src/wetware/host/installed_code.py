@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 
 from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.errors import WetwareError
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.limits import Limits
-from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.python.installed_modules import check_sizes, saved_modules, saved_package_names
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.wasm.files.saved_files import SavedFiles
     from wetware.wasm.loading.loader import Loader
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["compile_ahead", "prepare_worker", "with_saved_modules"]
 

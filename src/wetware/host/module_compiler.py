@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.host.executor import Executor
-from wetware.wasm.loading.spawner import Spawner, helper_limits
+from wetware.wasm.compiling.spawner import Spawner, helper_limits
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.engine import Engine
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.memory.node_memory import NodeMemory
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.engine import Engine
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["ModuleCompilers"]
 

@@ -20,14 +20,14 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Shutdown
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
+from wetware.wasm.runtime.fiber import Fiber
+from wetware.wasm.runtime.wasi_setup import WasiSetup
 from wetware.wasm.streams.outputs import NULL_OUTPUT
-from wetware.wasm.wasi.setup import WasiSetup
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
     from wetware.wasm.scheduling.scheduler import Scheduler
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output

@@ -26,8 +26,8 @@ from wetware.process.stimuli import (
 )
 from wetware.spawn.spec import as_process
 from wetware.spawn.usage import Usage
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
+from wetware.wasm.runtime.fiber import Fiber
 from wetware.wasm.streams.inputs import InputWriter, PipeInput
 from wetware.wasm.streams.outputs import BorrowedOutput, Capture, RetainedOutput
 

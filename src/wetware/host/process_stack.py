@@ -13,7 +13,7 @@ from wetware.base.steps import in_turns
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import with_backtrace
-from wetware.wasm.fiber import Fiber
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable

@@ -31,7 +31,7 @@ from wetware.wasm.streams.outputs import (
 from wetware.wasm.streams.shared_output import LineOutput, SharedOutput
 
 if TYPE_CHECKING:
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["OutputFilterFactory", "ProcessStreams", "new_channel", "with_retention"]
 

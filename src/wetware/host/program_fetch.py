@@ -31,9 +31,9 @@ from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES, M
 from wetware.services.blobs.fetch import query_nodes
 from wetware.services.blobs.incoming import checked_pieces
 from wetware.services.blobs.transfer import BlobProvider, Transfer
-from wetware.wasm.loading.bytecode import NotCachedError
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.module import DEFAULT_MAX_MODULE_BYTES
+from wetware.wasm.runtime.bytecode import NotCachedError
 
 if TYPE_CHECKING:
     from wetware.host.cluster_peers import ClusterPeers

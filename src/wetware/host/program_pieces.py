@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.services.blobs.program_source import ProgramPieces
 from wetware.services.blobs.server import SourceServer
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 if TYPE_CHECKING:
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.wasm.loading.bytecode import BytecodeCache as ProgramCache
+    from wetware.wasm.runtime.bytecode import BytecodeCache as ProgramCache
 
 __all__ = ["NodeSource"]
 

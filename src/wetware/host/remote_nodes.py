@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import AddressLease_DeriveResults_Fields, BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
 __all__ = ["RemoteNodes"]
 

@@ -24,7 +24,7 @@ from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LimitError, NodeStoppingError
 from wetware.host.memory_pressure import POLL_SECONDS, MemoryPressure
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
-from wetware.wasm.scheduling.concurrency import CONCURRENT_RUNS
+from wetware.wasm.runtime.concurrency import CONCURRENT_RUNS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable

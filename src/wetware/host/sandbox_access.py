@@ -16,15 +16,15 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.host.process import Process
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.sandbox import Sandbox
-    from wetware.wasm.sandbox_access import (
+    from wetware.wasm.posix.sandbox_access import (
         CommandRequest,
         FileReply,
         FileRequest,
         SandboxAccess,
         StartedCommand,
     )
+    from wetware.wasm.runtime.fiber import Fiber
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 

@@ -22,7 +22,7 @@ from wetware.process.reasons import NODE_CPU
 from wetware.schema.sandbox_capnp import Command_Server, Sandbox_Server
 from wetware.wasm.files.file_types import MAX_PATH_BYTES
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
-from wetware.wasm.sandbox_access import (
+from wetware.wasm.posix.sandbox_access import (
     CHUNK_BYTES,
     CommandRequest,
     FileOperation,
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from wetware.host.sandbox_ports import PortConnections
     from wetware.schema import sandbox_capnp as wire
     from wetware.schema.core_capnp import Limits, State, State_Server
-    from wetware.wasm.sandbox_access import SandboxAccess, StartedCommand
+    from wetware.wasm.posix.sandbox_access import SandboxAccess, StartedCommand
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["MAX_COMMANDS", "SandboxFacade"]

@@ -22,7 +22,7 @@ from wetware.schema.tcp_capnp import Connection_Server
 from wetware.services.tcp.capability import MAX_CHUNK_BYTES
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
-from wetware.wasm.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
+from wetware.wasm.posix.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
 from wetware.wasm.streams.inputs import PipeInput
 from wetware.wasm.streams.outputs import PipeOutput
 from wetware.wasm.wasi2.loopback import CAPACITY_BYTES
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.host.buffer_charge import BufferCharge
     from wetware.schema.sandbox_capnp import Ports_ConnectResults_Fields
     from wetware.schema.tcp_capnp import ByteSource_PullResults_Fields
-    from wetware.wasm.sandbox_access import SandboxAccess
+    from wetware.wasm.posix.sandbox_access import SandboxAccess
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["PortConnections"]

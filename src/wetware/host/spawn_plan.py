@@ -17,7 +17,7 @@ from wetware.services.host_spec import HostSpec
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.spec import SpawnSpec
-from wetware.wasm.wasi.setup import normalize_granted_directories, warn_if_importable
+from wetware.wasm.runtime.wasi_setup import normalize_granted_directories, warn_if_importable
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from wetware.spawn.usage import Usage
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.posix.process import Launch
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
     from wetware.wasm.streams.channel import Channel
 
 __all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "build_spawn_plan"]

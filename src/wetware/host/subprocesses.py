@@ -22,13 +22,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.errors import ClosedError, LimitError, LocalError, WetwareError
-from wetware.wasm.fiber import Fiber
-from wetware.wasm.loading.turns import compiler_payer, on_behalf_of
+from wetware.wasm.compiling.turns import compiler_payer, on_behalf_of
 from wetware.wasm.posix.core.signals import MAX_SIGNAL, SIGKILL, shell_code
 from wetware.wasm.posix.sandbox import with_sandbox
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.installed_modules import linking_failure
 from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
@@ -40,8 +40,8 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.commands import Executable
     from wetware.wasm.posix.process import Launch, SandboxProcess
     from wetware.wasm.posix.sandbox import Sandbox
-    from wetware.wasm.program import Program
     from wetware.wasm.python.loaded_interpreter import Runner
+    from wetware.wasm.runtime.program import Program
     from wetware.wasm.scheduling.scheduler import Scheduler
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output

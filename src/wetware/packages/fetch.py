@@ -36,7 +36,6 @@ from wetware.errors import BrokenError
 from wetware.packages import guest_pip
 from wetware.packages.findings import OBSTACLE_PREFIX, Finding, Kind
 from wetware.packages.pip_settings import IGNORED_SETTING_PREFIX
-from wetware.wasm.helper_process import inherited, start_helper
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.wheels import (
@@ -45,6 +44,7 @@ from wetware.wasm.python.wheels import (
     WASI_PLATFORM_TAGS,
     NativeCodeError,
 )
+from wetware.wasm.system.helper_process import inherited, start_helper
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.pool.core.placement import Condition
     from wetware.schema.cluster_capnp import View, View_Record
     from wetware.services.blobs.program_source import ProgramSource
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
 __all__ = ["ClusterView", "FailoverSpawner", "list_nodes"]
 

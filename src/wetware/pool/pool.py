@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.serving.settings import Serve
     from wetware.spawn.spec import SpawnSpec
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["NodeProvider", "Pool", "SingleNodeProvider"]
 
@@ -118,7 +118,7 @@ class SingleNodeProvider:
     ) -> Callable[[], Awaitable[Any]]:
         if not hasattr(self._node, "load"):  # a `RemoteNode` sends the program when it spawns
             return partial(self._node.spawn, program, **spec)
-        from wetware.wasm.loading.turns import load_for_isolation  # clients do not need it
+        from wetware.wasm.compiling.turns import load_for_isolation  # clients do not need it
 
         loading = self._node.load(program)
         isolated = spec.get("isolation", "shared") != "shared" or spec.get("isolation_label")

@@ -31,7 +31,7 @@ from wetware.sandbox.run import apply_output_limit, as_bytes
 from wetware.sandbox.running import STOP_GRACE_SECONDS, OutputForwarder, start_task, streaming
 from wetware.sandbox.step_limits import CpuWatch, expire
 from wetware.spawn.process_info import reason_of
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 
 if TYPE_CHECKING:
     import os

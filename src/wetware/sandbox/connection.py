@@ -12,7 +12,7 @@ from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
 from wetware.sandbox.running import start_task
-from wetware.wasm.sandbox_access import LOCAL_WRITE_BYTES, bytes_of
+from wetware.wasm.posix.sandbox_access import LOCAL_WRITE_BYTES, bytes_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

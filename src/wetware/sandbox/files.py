@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from wetware.errors import LimitError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
-from wetware.wasm.sandbox_access import CHUNK_BYTES, LOCAL_WRITE_BYTES, FileInfo, text_of
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, LOCAL_WRITE_BYTES, FileInfo, text_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, MutableSequence, Sequence
 
     from wetware.sandbox.connection import Connect
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
-    from wetware.wasm.sandbox_access import FileOperation
+    from wetware.wasm.posix.sandbox_access import FileOperation
 
 __all__ = ["FileInfo", "Files"]
 

@@ -17,7 +17,7 @@ from wetware.capnp.rpc.membrane import methods
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.sandbox.connection import os_error
 from wetware.schema.tcp_capnp import Connection, Connection_WriteParams
-from wetware.wasm.sandbox_access import PORT_PART_BYTES
+from wetware.wasm.posix.sandbox_access import PORT_PART_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -24,7 +24,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import ExceptionInfo
 from wetware.sandbox.result_values import DroppedValue
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, check_name, create_archive
 from wetware.wasm.python.program import SNIPPET_RUNNER_SOURCE
 

@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.limit_table import LimitSpec
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = [
     "DEFAULT_DEADLINE_SECONDS",

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import Sessions
     from wetware.services.host_spec import HostSpec
     from wetware.spawn.spec import SpawnSpec
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
     Runnable: TypeAlias = Program | Path | bytes
 

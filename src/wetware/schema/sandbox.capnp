@@ -23,7 +23,7 @@ interface Sandbox extends(Ports) {
 
   file @0 (operation :Text, path :Data, offset :UInt64, content :Data, target :Data)
     -> (errno :UInt16, content :Data, entries :List(FileInfo));
-  # Perform one bounded operation; see `wasm/sandbox_access.py:FileRequest`.
+  # Perform one bounded operation; see `wasm/posix/sandbox_access.py:FileRequest`.
 
   start @1 (argv :List(Data), env :List(Data), cwd :Data, mergeStderr :Bool, timeout :Float64)
     -> (command :Command, pid :UInt32, errno :UInt16, problem :Text, stepOutput :UInt64);

@@ -181,7 +181,7 @@ class Sandbox(Ports, id=0xadb445bc97ae2831):
     Server: _rt.TypeAlias = "Sandbox_Server"
     @_rt.method(0)
     def file(self, **params: _rt.Unpack[Sandbox_FileParams_Fields]) -> Sandbox_FileResults_Promise:
-        """Perform one bounded operation; see `wasm/sandbox_access.py:FileRequest`."""
+        """Perform one bounded operation; see `wasm/posix/sandbox_access.py:FileRequest`."""
         ...
     @_rt.method(1)
     def start(self, **params: _rt.Unpack[Sandbox_StartParams_Fields]) -> Sandbox_StartResults_Promise:

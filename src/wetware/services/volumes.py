@@ -37,7 +37,7 @@ from wetware.schema.core_capnp import Volume_Server
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Sequence
 
-    from wetware.wasm.wasi.setup import Directory
+    from wetware.wasm.runtime.wasi_setup import Directory
 
 __all__ = [
     "MAX_DIRECTORIES",
@@ -125,7 +125,7 @@ class VolumeServer(Volume_Server):
             LocalError: the directory does not exist.
             FailedError: the volume was revoked.
         """
-        from wetware.wasm.wasi.setup import resolved_directory  # clients do not need it
+        from wetware.wasm.runtime.wasi_setup import resolved_directory  # clients do not need it
 
         self._check_access()
         at = self._root

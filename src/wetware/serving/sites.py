@@ -26,8 +26,8 @@ from wetware.serving.settings import MAX_PROCESSES
 from wetware.serving.site import Site, url_of
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
+from wetware.wasm.runtime.wasi_setup import normalize_granted_directories
 from wetware.wasm.streams.outputs import BorrowedOutput
-from wetware.wasm.wasi.setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     import socket
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.serving.routed_addresses import RoutedAddresses
     from wetware.serving.settings import Serve
     from wetware.wasm.loading.loader import Loader
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
     from wetware.wasm.streams.channel import Channel
 
 __all__ = ["ReservedAddress", "Sites", "reserve_address"]

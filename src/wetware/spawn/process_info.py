@@ -11,7 +11,7 @@ from wetware.process.states import DisplayState
 from wetware.spawn.lineage import Lineage, printable
 from wetware.spawn.tree_status import WaitingChild, read_waiting
 from wetware.spawn.usage import UsageTotals
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.schema.capstore_capnp import CapStore
     from wetware.schema.core_capnp import Volume
     from wetware.wasm.limits import Limits
-    from wetware.wasm.wasi.setup import Directory
+    from wetware.wasm.runtime.wasi_setup import Directory
 
     Dirs = Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
 

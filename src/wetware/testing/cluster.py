@@ -16,7 +16,7 @@ from wetware.cluster.keys.key_file import load_or_create_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.errors import BrokenError, LocalError, WetwareError
-from wetware.wasm.engine_library import LIBRARY_VARIABLE
+from wetware.wasm.system.engine_library import LIBRARY_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

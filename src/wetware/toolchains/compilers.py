@@ -88,7 +88,7 @@ def compile_zig(source: Path, folder: Path, output: Path) -> None:
 
 def _strip_debug_information(program: Path) -> None:
     """Remove the sections that name source files. zig's own option also removes the function names."""
-    from wetware.wasm.loading.module import read_module
+    from wetware.wasm.binary.module import read_module
 
     content = program.read_bytes()
     kept = [each for each in read_module(content).sections if each.id or each.name == "name"]

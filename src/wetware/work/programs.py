@@ -40,8 +40,8 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
 async def uses_wasi_http(source: str | bytes) -> bool:
     """Return whether a program is a component that imports or exports a part of wasi:http."""
     if isinstance(source, bytes) and b"wasi:http/" in source:
-        from wetware.wasm.component.reader import read_component
-        from wetware.wasm.loading.module import ModuleKind, kind_of
+        from wetware.wasm.binary.component import read_component
+        from wetware.wasm.binary.module import ModuleKind, kind_of
 
         with contextlib.suppress(LocalError, LimitError):  # the node reports an invalid program
             if kind_of(content := await read_program(source, fetch=False)) is ModuleKind.COMPONENT:

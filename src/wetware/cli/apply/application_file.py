@@ -21,7 +21,7 @@ from wetware.cli.work import function, job, service
 from wetware.cli.work.options import read_input
 from wetware.errors import LocalError
 from wetware.spawn.arguments import OPTIONS, check_values
-from wetware.wasm.loading.runnable import SPIN_ADVICE
+from wetware.wasm.compiling.runnable import SPIN_ADVICE
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.function_definitions import FunctionSpec
 from wetware.work.job_types import JobSpec

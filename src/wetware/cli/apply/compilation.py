@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.cli.apply import syntax_errors
 from wetware.errors import LimitError, LocalError, NotRunnableError, WetwareError
 from wetware.sandbox.function_source import CheckedSource
+from wetware.wasm.binary.module import ModuleKind, kind_of
 from wetware.wasm.loading.loader import program_bytes
-from wetware.wasm.loading.module import ModuleKind, kind_of
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle
 
 if TYPE_CHECKING:

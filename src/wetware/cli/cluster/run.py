@@ -61,7 +61,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.schema.core_capnp import Volume
     from wetware.services.blobs.program_source import ProgramSource
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
 __all__ = ["run"]
 
@@ -251,7 +251,7 @@ async def _run(
 ) -> ExitedProcesses | DetachedProcesses:
     from wetware.cli.fleet_connection import fleet
     from wetware.cli.program_by_cid import find_cache_with_program
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
     program = await job.program()
     cid = str(program if isinstance(program, Cid) else program.cid)

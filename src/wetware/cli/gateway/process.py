@@ -50,7 +50,7 @@ async def _serve(plan: Plan, share: Share, end: socket.socket) -> None:
     from wetware.gateway.mcp_cancellation import CALLS
     from wetware.gateway.server import HttpGateway
     from wetware.gateway.sessions import EmbeddedBackend
-    from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.compiling.compiler import Compiler
 
     loop, control = asyncio.get_running_loop(), await Control.open(end)
     loop.set_exception_handler(LoopErrorHandler(note, raise_open_file_limit()))

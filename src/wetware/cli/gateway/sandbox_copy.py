@@ -26,7 +26,7 @@ from wetware.base.units import format_size
 from wetware.cli.render import note
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.sandbox.files import MAX_ENTRIES
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterator

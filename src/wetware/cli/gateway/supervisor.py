@@ -34,7 +34,7 @@ from wetware.cli.render import note
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS, handle_signals
 from wetware.gateway.endpoint import SHUTDOWN_SECONDS
 from wetware.gateway.handover import Channel, Dealer
-from wetware.wasm.gil import GIL_OPTIONS
+from wetware.wasm.system.gil import GIL_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Iterable

@@ -22,7 +22,7 @@ from wetware.host.run_clock import elapsed_cap
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.records import StateLostError
 from wetware.process.reasons import Limit
-from wetware.wasm.sandbox_access import TERMINAL_COMMAND
+from wetware.wasm.posix.sandbox_access import TERMINAL_COMMAND
 
 if TYPE_CHECKING:
     from wetware.gateway.e2b.common import Stream

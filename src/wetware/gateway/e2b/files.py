@@ -21,7 +21,7 @@ from wetware.gateway.e2b.connect import Service
 from wetware.gateway.e2b.uploads import decompressed, form_files
 from wetware.gateway.e2b.whole_writes import Content, move_across, write_all
 from wetware.gateway.errors import HttpError
-from wetware.wasm.sandbox_access import FileInfo
+from wetware.wasm.posix.sandbox_access import FileInfo
 
 if TYPE_CHECKING:
     from wetware.kept.client import KeptSandbox

@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.wasm.sandbox_access import INTERRUPT_KEY, INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
+from wetware.wasm.posix.sandbox_access import INTERRUPT_KEY, INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
 
 if TYPE_CHECKING:
     from wetware.kept.client import KeptSandbox

@@ -13,7 +13,7 @@ from python_multipart.multipart import MultipartParser, parse_options_header
 from wetware.gateway.e2b.whole_writes import Content
 from wetware.gateway.errors import HttpError
 from wetware.gateway.exchange import check_body_size
-from wetware.wasm.sandbox_access import CHUNK_BYTES, text_of
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, text_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
 from wetware.kept.records import StateLostError
-from wetware.wasm.sandbox_access import CHUNK_BYTES, MAX_REPLACEMENT_BYTES
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, MAX_REPLACEMENT_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterable, AsyncIterator, Mapping

@@ -1,7 +1,7 @@
 """PBKDF2 and scrypt, with which Django and Flask hash passwords. Without OpenSSL, `hashlib` has neither.
 
-The inner loops are WebAssembly, and `wasm/python/password_hashes.py` describes their buffers. They run in
-slices of about a millisecond, between which Python handles signals and switches threads.
+The inner loops are WebAssembly, and `wasm/python/patches/password_hashes.py` describes their buffers. They
+run in slices of about a millisecond, between which Python handles signals and switches threads.
 """
 
 from __future__ import annotations

@@ -113,7 +113,7 @@ def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) 
 # --- pipes
 def pipe() -> tuple[int, int]:
     """Create a pipe, and return its read end and its write end."""
-    # O_APPEND makes `lseek` check for a pipe (`wasm/component/libc_corrections.py`).
+    # O_APPEND makes `lseek` check for a pipe (`wasm/python/patches/libc_corrections.py`).
     reader = open_descriptor_by_command("pipe", os.O_RDONLY | os.O_APPEND)
     try:
         return reader, open_descriptor_by_command("write-end", os.O_WRONLY | os.O_APPEND, reader)

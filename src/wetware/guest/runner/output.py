@@ -4,7 +4,7 @@ Invariants:
 
 1. Each line becomes visible promptly, even if the process is killed. A host call costs more than printing a
    line, so short writes go to a buffer in guest memory. The host drains it when the process next calls it,
-   waits, ends, or has computed for a few milliseconds (`wasm/buffered_output.py`).
+   waits, ends, or has computed for a few milliseconds (`wasm/runtime/buffered_output.py`).
 2. The host may read the buffer between any two instructions. So the size is written last, and only a host
    call reduces it.
 """

@@ -1,7 +1,8 @@
 """Lists the interpreter's permanent objects, so that the host can make them immortal in the snapshot.
 
 CPython does not count references to immortal objects. Otherwise each process would dirty the page of every
-object that it uses. The host finds the list in the built interpreter's memory (`wasm/python/immortal.py`).
+object that it uses. The host finds the list in the built interpreter's memory
+(`wasm/python/patches/immortal.py`).
 
 Instructions that load constants were specialised for mortal objects when they first ran, so the list also has
 the addresses of those instructions.

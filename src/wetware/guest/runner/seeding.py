@@ -14,7 +14,7 @@ __all__ = ["seed_generators"]
 
 _GLOBAL_GENERATOR: Final[random.Random] = vars(random)["_inst"]
 _sqlite_seed: Final = bytearray(b"wetware: a flag and SQLite's seed")
-"""SQLite reads this buffer, which the host finds by this content (`wasm/python/sqlite_corrections.py`)."""
+"""SQLite reads this buffer, which the host finds by this content (`python/patches/sqlite_corrections.py`)."""
 _sqlite_seed.reverse()  # so that the host finds no other copy
 
 

@@ -1,6 +1,6 @@
 """`time.tzset` and `time.mktime` for the zone in `TZ`.
 
-Both rely on `time.localtime`, which gets the zone from the host (`wasm/component/libc_corrections.py`).
+Both rely on `time.localtime`, which gets the zone from the host (`wasm/python/patches/libc_corrections.py`).
 """
 
 from __future__ import annotations

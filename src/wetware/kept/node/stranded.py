@@ -26,7 +26,7 @@ from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.files import saved_files
 from wetware.wasm.files.file_types import MAX_PATH_BYTES
 from wetware.wasm.files.saved_files import NO_FILES, ROOT, TMP, SavedFiles, SavedNode, is_valid_name
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, bytes_of, text_of
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, bytes_of, text_of
 from wetware.work.core.waiting import RefusedError
 
 if TYPE_CHECKING:

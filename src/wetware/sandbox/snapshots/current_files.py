@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, cast
 from wetware.errors import LocalError
 from wetware.process.reasons import RESTART
 from wetware.sandbox.snapshots.loaded_session import with_files
-from wetware.wasm.fiber import Fiber
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.files.saved_files import NO_FILES, UNLINKED
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram, initial_files, replace_files
-from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

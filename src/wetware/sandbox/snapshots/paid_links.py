@@ -23,7 +23,7 @@ from wetware.errors import LimitError
 from wetware.host.subprocesses import paid_by
 from wetware.process.budget import TOTAL_MEMORY_LIMIT_NAME
 from wetware.wasm.isolation.code import charge_until_freed
-from wetware.wasm.python.added_modules import with_new_modules
+from wetware.wasm.loading.added_modules import with_new_modules
 from wetware.wasm.python.linked_interpreter import linked_bytes
 from wetware.wasm.python.resumed import ResumedProgram
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from wetware.host.process import Process
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.python.resumed import ProcessSnapshot

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from wetware.wasm.fiber import Fiber
 from wetware.wasm.python.resumed import initial_files
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from wetware.host.process import Process

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
     from wetware.schema import core_capnp as wire
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["SessionStates", "state_of"]
 

@@ -48,9 +48,8 @@ from wetware.services.blobs.repair import repair
 from wetware.services.blobs.reserve import check_reserve
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.holder_quota import HolderQuota
-from wetware.wasm.fiber import Fiber
+from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.files.saved_files import SavedFiles
-from wetware.wasm.loading.turns import on_behalf_of
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
 from wetware.wasm.memory.memory_image import (
     MemoryImage,
@@ -63,6 +62,7 @@ from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ProcessSnapshot, ResumedProgram, capture_when_idle
 from wetware.wasm.python.session_format import InvalidSessionError, SessionDescription
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Sequence
@@ -76,16 +76,16 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
+    from wetware.wasm.binary.cid import Cid
     from wetware.wasm.files.file_nodes import SavedFile
     from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
-    from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.memory.node_memory import NodeMemory
-    from wetware.wasm.program import Program
     from wetware.wasm.python.program import PythonProgram
     from wetware.wasm.python.resumed import IdleProcessCapture
     from wetware.wasm.python.runner import Runner
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 

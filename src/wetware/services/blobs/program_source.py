@@ -9,7 +9,7 @@ from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES, Entry, Manifest
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 
 __all__ = ["ProgramPieces", "ProgramSource"]
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.core.download import PieceRequest
     from wetware.services.blobs.core.manifest import Manifest
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
 
 __all__ = ["REQUEST_TIMEOUT_SECONDS", "BlobProvider", "Destination", "Transfer"]
 

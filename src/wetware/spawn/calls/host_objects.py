@@ -119,7 +119,7 @@ _OLD_CALLERS_MESSAGE: Final = "the function has run, but its result has a handle
 _clock: Final[Callable[[], float]] = float if IS_GUEST else monotonic  # a guest blocks only itself
 
 _T = TypeVar("_T")
-_log = logging.getLogger("wetware.spawn.host_objects")
+_log = logging.getLogger("wetware.spawn.host_objects")  # its released name
 _idempotency_key: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
 
 

@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.units import format_size
 from wetware.base.values import plain_data
 from wetware.process.reasons import Exited
-from wetware.wasm.component.hostcall import IMPORT_RESULT
+from wetware.wasm.common.abi import REQUEST_STREAM_KEY
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.component.plain_values import (
     ValueCharge,
     decode_charged,
@@ -29,18 +30,17 @@ from wetware.wasm.component.plain_values import (
     raises_errors,
     to_plain,
 )
-from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.runtime.typed_hostcall import IMPORT_RESULT
 from wetware.wasm.unsafe.component import Export
 from wetware.wasm.unsafe.values import TooLongError
-from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from wetware.wasm.caller import Guest
+    from wetware.wasm.common.value_types import FunctionType
+    from wetware.wasm.runtime.caller import Guest
     from wetware.wasm.streams.channel import Writer
     from wetware.wasm.unsafe.store import Store
-    from wetware.wasm.value_types import FunctionType
 
 __all__ = ["HEADER", "MAX_CONTENT_BYTES", "ExportCalls", "ExportedFunction", "Outcome", "exported_functions"]
 

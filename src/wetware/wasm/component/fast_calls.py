@@ -28,8 +28,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from wetware.errors import WetwareError
-from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
-from wetware.wasm.component.index_spaces import (
+from wetware.wasm.binary.cursor import Buffer, Cursor, byte_view, leb, name_bytes, signed_leb
+from wetware.wasm.binary.index_spaces import (
     ALIAS,
     CANON,
     CORE_INSTANCE,
@@ -40,10 +40,10 @@ from wetware.wasm.component.index_spaces import (
     UnknownDefinitionError,
     section,
 )
-from wetware.wasm.component.instance_types import PRIMITIVES, InstanceType, ValueType, read_types
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, leb, name_bytes, signed_leb
-from wetware.wasm.loading.module import FuncType, read_module
+from wetware.wasm.binary.instance_types import PRIMITIVES, InstanceType, ValueType, read_types
+from wetware.wasm.binary.module import FuncType, read_module
+from wetware.wasm.common.bytes_as_text import decoder_wat, encoder_wat
+from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.wasi2.interfaces import base_name
 
 __all__ = ["rewrite_with_fast_calls"]

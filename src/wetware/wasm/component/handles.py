@@ -17,8 +17,8 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.process.reasons import Limit
+from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.files.file_types import FileUser
-from wetware.wasm.traps import EndOfProcess, trap
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.memory.host_memory import HostMemory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
     from wetware.wasm.streams.inputs import BytesInput
-    from wetware.wasm.wasi.setup import OpenDirectory
     from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
 
 __all__ = ["MAX_HANDLES", "Handles"]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.wasm.common.abi import REQUEST_STREAM_KEY
 from wetware.wasm.unsafe.component import Export
-from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
 from wetware.wasm.wasi2.http.incoming import ServedRequest
 from wetware.wasm.wasi2.http.signatures import HANDLE_REQUEST
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.unsafe.store import Store
 
 __all__ = ["HttpHandler", "served_request_of"]

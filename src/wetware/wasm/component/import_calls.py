@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.units import format_size
 from wetware.base.values import plain_data
-from wetware.wasm.component.hostcall import BLOCKED, IMPORT_RESULT, ComponentFunction
+from wetware.wasm.common.traps import trap
 from wetware.wasm.component.linkage import capability_name
 from wetware.wasm.component.plain_values import (
     ValueCharge,
@@ -24,13 +24,13 @@ from wetware.wasm.component.plain_values import (
     raises_errors,
     to_plain,
 )
-from wetware.wasm.traps import trap
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, IMPORT_RESULT, ComponentFunction
 from wetware.wasm.unsafe.values import TooLongError
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.common.value_types import FunctionType
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.unsafe.component import ComponentCallback, ComponentLinker
-    from wetware.wasm.value_types import FunctionType
 
 __all__ = ["define_imports"]
 

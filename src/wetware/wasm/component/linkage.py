@@ -16,10 +16,10 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
+from wetware.wasm.compiling.runnable import ImportTypeError, check_memories
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.files.file_store import FileStore
-from wetware.wasm.loading.runnable import ImportTypeError, check_memories
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.unsafe.reflection import read_function_types
@@ -36,9 +36,9 @@ from wetware.wasm.wasi2.signatures import RESOURCE_ALIASES, RESOURCES, SIGNATURE
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from wetware.wasm.caller import Guest
-    from wetware.wasm.component.reader import ComponentInfo
-    from wetware.wasm.engine import Component, Engine, Module
+    from wetware.wasm.binary.component import ComponentInfo
+    from wetware.wasm.runtime.caller import Guest
+    from wetware.wasm.runtime.engine import Component, Engine, Module
     from wetware.wasm.unsafe.component import ImportedInterface
 
 __all__ = [

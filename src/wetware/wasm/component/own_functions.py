@@ -12,16 +12,16 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError, NotRunnableError
+from wetware.wasm.compiling.runnable import SPIN_ADVICE, ImportTypeError
 from wetware.wasm.component.linkage import WrongWorldError, capability_name
 from wetware.wasm.component.plain_values import python_name
-from wetware.wasm.loading.runnable import SPIN_ADVICE, ImportTypeError
 from wetware.wasm.unsafe.reflection import MAX_TYPE_NODES, read_function_types
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from wetware.wasm.engine import Component, Engine
-    from wetware.wasm.value_types import FunctionType
+    from wetware.wasm.common.value_types import FunctionType
+    from wetware.wasm.runtime.engine import Component, Engine
 
 __all__ = ["OwnFunctions", "read_own_functions"]
 

@@ -16,14 +16,14 @@ from wetware.base.units import format_size
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import count_values, decoding
 from wetware.process.reasons import Trapped
+from wetware.wasm.common.value_types import MAX_VALUE_BYTES, content_cost
 from wetware.wasm.unsafe.values import TooLongError
-from wetware.wasm.value_types import MAX_VALUE_BYTES, content_cost
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.wasm.common.value_types import ValueType
     from wetware.wasm.memory.host_memory import HostMemory
-    from wetware.wasm.value_types import ValueType
 
 __all__ = ["ValueCharge", "decode_charged", "from_plain", "python_name", "raises_errors", "to_plain"]
 

@@ -20,7 +20,8 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm.component.index_spaces import (
+from wetware.wasm.binary.cursor import Buffer, leb, name_bytes
+from wetware.wasm.binary.index_spaces import (
     ALIAS,
     CORE_INSTANCE,
     CORE_MODULE,
@@ -29,12 +30,11 @@ from wetware.wasm.component.index_spaces import (
     UnknownDefinitionError,
     section,
 )
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.binary import Buffer, leb, name_bytes
-from wetware.wasm.loading.module import read_module
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 if TYPE_CHECKING:
-    from wetware.wasm.loading.types import FuncType
+    from wetware.wasm.binary.types import FuncType
 
 __all__ = ["defer_post_returns"]
 

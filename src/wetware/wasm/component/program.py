@@ -16,14 +16,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, ExitReason, Limit
+from wetware.wasm.common import abi
+from wetware.wasm.common.value_types import Signature, result
 from wetware.wasm.component.http_handler import HttpHandler, served_request_of
 from wetware.wasm.component.linkage import RUN_INTERFACE, ComponentLinkage, capability_name, is_callable
 from wetware.wasm.memory.memory_budget import memory_budget
 from wetware.wasm.memory.memory_maps import memory_map_count
-from wetware.wasm.program import Program
+from wetware.wasm.runtime.program import Program
 from wetware.wasm.unsafe.component import Export
-from wetware.wasm.value_types import Signature, result
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.http.incoming import ServedRequest
 from wetware.wasm.wasi2.http.signatures import CLIENT_INTERFACE, HANDLER_INTERFACE
 from wetware.wasm.wasi2.interfaces import base_name
@@ -31,13 +31,13 @@ from wetware.wasm.wasi2.interfaces import base_name
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.wasm.caller import Guest
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.binary.component import ComponentInfo
+    from wetware.wasm.binary.types import MemoryType, TableType
     from wetware.wasm.component.export_calls import ExportedFunction
-    from wetware.wasm.component.reader import ComponentInfo
-    from wetware.wasm.engine import Component, Engine
-    from wetware.wasm.loading.bytecode import BytecodeCache
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.types import MemoryType, TableType
+    from wetware.wasm.runtime.bytecode import BytecodeCache
+    from wetware.wasm.runtime.caller import Guest
+    from wetware.wasm.runtime.engine import Component, Engine
     from wetware.wasm.unsafe.component import ComponentLinker, ImportedInterface
     from wetware.wasm.unsafe.store import Store
 

@@ -12,10 +12,10 @@ import sys
 from bisect import bisect_right
 from typing import TYPE_CHECKING
 
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common import abi
+from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.files.tree_paths import walk
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

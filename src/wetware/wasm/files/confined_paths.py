@@ -20,9 +20,9 @@ import struct
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError, file_error
 from wetware.wasm.files.tree_paths import MAX_LINKS
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable

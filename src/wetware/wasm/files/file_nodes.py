@@ -11,9 +11,9 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from wetware.wasm.buffers import CHUNK_BYTES, Chunks, copy_range
+from wetware.wasm.common import abi
+from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks, copy_range
 from wetware.wasm.files.file_types import FILETYPE_FIFO, IN_MEMORY_DEVICE, UNLOCKED, FileUser, Stat
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

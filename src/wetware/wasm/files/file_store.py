@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.linux import append_to_file
 from wetware.errors import InternalError, LocalError
+from wetware.wasm.common import abi
 from wetware.wasm.files.confined_paths import encode_path, open_beneath, split_entry
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.files.file_types import (
@@ -42,18 +43,17 @@ from wetware.wasm.files.guest_locks import GuestLocks
 from wetware.wasm.files.host_files import HostFiles, stat_beneath
 from wetware.wasm.files.host_modes import HostModes, clear_set_id_bits
 from wetware.wasm.files.kernel_stat import file_number, guest_stat, read_entries
+from wetware.wasm.files.listing import MAX_LISTING_BYTES
 from wetware.wasm.files.lock_directories import LockDirectories
 from wetware.wasm.files.nested_grants import NestedGrants
 from wetware.wasm.files.tree_paths import MAX_LINKS
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.files.host_files import HostFile
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["FileStore"]
 

@@ -21,7 +21,8 @@ import stat
 import threading
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common import abi
+from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.files.file_nodes import Node, OpenFile, SavedFile, StorageSpace
 from wetware.wasm.files.file_types import (
     CREATE,
@@ -34,6 +35,7 @@ from wetware.wasm.files.file_types import (
     FileError,
     FileUser,
 )
+from wetware.wasm.files.listing import DIRENT_HEADER
 from wetware.wasm.files.pipes import Pipes
 from wetware.wasm.files.saved_files import (
     ROOT,
@@ -48,13 +50,11 @@ from wetware.wasm.files.tree_changes import KINDS, MAX_NUMBER, Change, FilesBuil
 from wetware.wasm.files.tree_locks import TreeLocks
 from wetware.wasm.files.tree_paths import PathFinder, check_move, resolve, walk
 from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import DIRENT_HEADER
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
-    from wetware.wasm.buffers import Chunks
+    from wetware.wasm.common.buffers import Chunks
     from wetware.wasm.files.file_types import Stat
 
 __all__ = ["FileTree", "InitialFile", "RefusedFileError", "SavedFile"]

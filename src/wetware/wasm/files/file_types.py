@@ -6,7 +6,7 @@ import contextlib
 import errno
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

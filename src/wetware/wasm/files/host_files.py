@@ -19,6 +19,7 @@ import threading
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.confined_paths import is_entry, open_beneath
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
 from wetware.wasm.files.file_types import FileError, file_error
@@ -26,11 +27,10 @@ from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.files.kernel_stat import file_number
 from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.files.spare_descriptors import SPARE_DESCRIPTORS
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_types import FileUser
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["HostFile", "HostFiles", "stat_beneath"]
 

@@ -40,7 +40,7 @@ from wetware.wasm.files.lock_directories import SQLITE_LOCK_BYTES, SQLITE_MAGIC
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["HOST_LOCKS", "HostLocks", "is_locked", "reopen"]
 

@@ -18,11 +18,11 @@ import stat
 import struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.deferred_warnings import defer_warning, withdraw_warning
-from wetware.wasm.file_threads import FILE_THREADS
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError, as_file_error, file_error
 from wetware.wasm.files.kernel_stat import VISIBLE_MODE_BITS
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.deferred_warnings import defer_warning, withdraw_warning
+from wetware.wasm.system.file_threads import FILE_THREADS
 
 if TYPE_CHECKING:
     from collections.abc import Container

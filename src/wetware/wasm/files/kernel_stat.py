@@ -13,9 +13,9 @@ import stat
 import struct
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import GRANTED_DEVICE, FileError, Stat
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import DIRENT_HEADER
+from wetware.wasm.files.listing import DIRENT_HEADER
 
 if TYPE_CHECKING:
     from collections.abc import Callable

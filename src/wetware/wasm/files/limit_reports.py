@@ -6,7 +6,7 @@ from threading import get_ident
 from typing import Final
 
 from wetware.process.reasons import amount
-from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 
 __all__ = ["report_limit", "report_once"]
 

@@ -16,6 +16,7 @@ import re
 import stat
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import (
     DEVICES,
     PROGRAM_MTIME_NS,
@@ -26,7 +27,6 @@ from wetware.wasm.files.file_nodes import (
 )
 from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError
 from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS, is_command
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.files.file_types import Stat
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["MAX_PLAIN_CHARACTERS", "Mounts", "Place", "check_path", "check_permission"]
 

@@ -24,7 +24,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["NestedGrants", "warn_of_nested_grants"]
 

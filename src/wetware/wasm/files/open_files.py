@@ -6,10 +6,10 @@ import os
 from typing import TYPE_CHECKING
 
 from wetware.base.guest_protocol.process_calls import is_shared_offset
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import STANDARD_DEVICES
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_store import FileStore

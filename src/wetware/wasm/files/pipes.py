@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.files.file_types import FileUser
 
 if TYPE_CHECKING:

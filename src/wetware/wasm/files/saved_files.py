@@ -14,7 +14,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
-from wetware.wasm.buffers import CHUNK_BYTES
+from wetware.wasm.common.buffers import CHUNK_BYTES
 from wetware.wasm.files.file_nodes import SavedFile
 from wetware.wasm.files.file_types import MAX_PATH_BYTES
 

@@ -12,7 +12,8 @@ import stat
 import struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common import abi
+from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.files.file_types import FILETYPE_FIFO
 from wetware.wasm.files.saved_files import (
     CHUNK_BYTES,
@@ -24,7 +25,6 @@ from wetware.wasm.files.saved_files import (
     SavedNode,
     is_valid_name,
 )
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

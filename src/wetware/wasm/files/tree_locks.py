@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import Node, OpenFile
 from wetware.wasm.files.file_types import ENOLCK, UNLOCKED, WRITE_LOCK, FileError, FileUser
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable

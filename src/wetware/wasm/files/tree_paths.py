@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -9,10 +9,10 @@ from __future__ import annotations
 import stat
 from typing import TYPE_CHECKING
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, TRUNCATE, FileError
 from wetware.wasm.files.tree_paths import resolve
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_nodes import Node

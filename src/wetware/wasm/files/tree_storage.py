@@ -14,17 +14,17 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.changed_files import ChangedFiles
 from wetware.wasm.files.file_nodes import Node, StorageSpace
 from wetware.wasm.files.file_types import DEFAULT_UMASK, FILETYPE_FIFO, MAX_PATH_BYTES, FileError
 from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.files.tree_paths import MAX_DEPTH
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.wasm.buffers import Chunks
+    from wetware.wasm.common.buffers import Chunks
     from wetware.wasm.files.tree_changes import TreeJournal
 
 __all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable"]

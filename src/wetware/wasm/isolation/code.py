@@ -16,7 +16,9 @@ from weakref import WeakSet, WeakValueDictionary, finalize
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
-from wetware.wasm.engine import Engine, Module
+from wetware.wasm.compiling.shared_loads import SharedLoads
+from wetware.wasm.compiling.turns import from_elsewhere
+from wetware.wasm.core_module.program import CoreModuleProgram
 from wetware.wasm.isolation.recipes import (
     ComponentRecipe,
     CoreModuleRecipe,
@@ -26,31 +28,29 @@ from wetware.wasm.isolation.recipes import (
     PythonRecipe,
     ResumedProgramRecipe,
 )
-from wetware.wasm.loading.shared_loads import SharedLoads
-from wetware.wasm.loading.turns import from_elsewhere
 from wetware.wasm.memory.dirty_pages import OwnedFile
-from wetware.wasm.program import CoreModuleProgram
+from wetware.wasm.runtime.engine import Engine, Module
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
-    from wetware.wasm.engine import Component
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.isolation.image_transfer import StartImage
     from wetware.wasm.isolation.recipes import Recipe
     from wetware.wasm.limits import Limits
-    from wetware.wasm.loading.bytecode import BytecodeCache
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.memory.memory_image import MemoryImage
     from wetware.wasm.memory.node_memory import NodeMemory
     from wetware.wasm.posix.command_loader import CommandLoader
     from wetware.wasm.posix.command_program import CommandRecipe
-    from wetware.wasm.program import Program
     from wetware.wasm.python.import_inputs import ImportInputs
     from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.resumed import ProcessSnapshot
     from wetware.wasm.python.runner import Runner
-    from wetware.wasm.wasi.setup import WasiSetup
+    from wetware.wasm.runtime.bytecode import BytecodeCache
+    from wetware.wasm.runtime.engine import Component
+    from wetware.wasm.runtime.program import Program
+    from wetware.wasm.runtime.wasi_setup import WasiSetup
 
 __all__ = ["WorkerCode", "WorkerCodeCache", "charge_until_freed", "code_for_preloader"]
 

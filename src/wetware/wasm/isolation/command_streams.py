@@ -10,10 +10,10 @@ import errno
 import os
 from typing import TYPE_CHECKING
 
-from wetware.wasm.event_loop import running_loop
+from wetware.wasm.common.abi import FILETYPE_UNKNOWN
+from wetware.wasm.common.event_loop import running_loop
 from wetware.wasm.isolation.messages import MessageError
 from wetware.wasm.isolation.sandbox_messages import WINDOW_BYTES, ToNode, ToWorker
-from wetware.wasm.wasi.abi import FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
     from collections.abc import Callable

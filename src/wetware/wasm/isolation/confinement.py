@@ -26,20 +26,20 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
-from wetware.wasm.file_threads import FILE_THREADS
 from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.isolation.descriptors import revoke_descriptors
-from wetware.wasm.isolation.files import landlock_version, restrict_files
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
-from wetware.wasm.isolation.system_calls import (
+from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
+from wetware.wasm.system.file_rules import landlock_version, restrict_files
+from wetware.wasm.system.file_threads import FILE_THREADS
+from wetware.wasm.system.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
+from wetware.wasm.system.system_calls import (
     MACHINE,
     build_seccomp_filter,
     can_apply_seccomp,
     has_seccomp,
     restrict_system_calls,
 )
-from wetware.wasm.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
-from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.unsafe.memory import make_code_read_only
 
 if TYPE_CHECKING:

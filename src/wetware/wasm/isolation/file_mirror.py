@@ -23,7 +23,7 @@ import time
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.process.reasons import ExitReason, Trapped
-from wetware.wasm.event_loop import new_event, running_loop
+from wetware.wasm.common.event_loop import new_event, running_loop
 from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
 from wetware.wasm.files.tree_changes import RESULT, SNAPSHOT, FilesBuilder
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
@@ -32,9 +32,9 @@ from wetware.wasm.python.resumed import ResumedProgram, replace_files
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.limits import Limits
+    from wetware.wasm.runtime.fiber import Fiber
 
 __all__ = ["FileMirror", "FileSender"]
 

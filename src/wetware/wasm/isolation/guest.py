@@ -35,14 +35,7 @@ from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
 from wetware.wasm.isolation.deadline_thread import DeadlineThread
 from wetware.wasm.isolation.guest_stack import GuestStack
-from wetware.wasm.isolation.messages import (
-    Directory,
-    MessageError,
-    Stream,
-    Task,
-    decode_exit_report,
-    encode_message,
-)
+from wetware.wasm.isolation.messages import MessageError, Stream, Task, decode_exit_report, encode_message
 from wetware.wasm.isolation.relayed_calls import CallServer
 from wetware.wasm.isolation.stack_requests import StackClient
 from wetware.wasm.isolation.stream_server import StreamServer
@@ -50,6 +43,7 @@ from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.python.stack_reader import with_location
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT, FileOutput
+from wetware.wasm.system.file_rules import Directory
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Hashable
@@ -67,12 +61,12 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.node_memory import NodeMemory
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
+    from wetware.wasm.runtime.wasi_setup import WasiSetup
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.network import Network
     from wetware.wasm.streams.outputs import Output
-    from wetware.wasm.wasi.setup import WasiSetup
-    from wetware.wasm.wasi2.network import Network
 
 __all__ = ["IsolatedGuest"]
 

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.fiber import Fiber
+    from wetware.wasm.runtime.fiber import Fiber
 
 __all__ = ["SignalInterrupter", "SliceTimer", "WatchdogThread"]
 

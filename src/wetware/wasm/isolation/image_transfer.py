@@ -16,16 +16,16 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.linux import memfd_create, seal_content, seal_size
 from wetware.errors import LocalError
-from wetware.wasm.loading.types import PAGE_SIZE
+from wetware.wasm.binary.types import PAGE_SIZE
 from wetware.wasm.memory.dirty_pages import OwnedFile
-from wetware.wasm.memory.image_memory import idle_memory_of
 from wetware.wasm.python.import_inputs import MAX_NAME_BYTES, ImportInputs
 from wetware.wasm.python.preloader import PreloaderProgram
+from wetware.wasm.runtime.image_memory import idle_memory_of
 from wetware.wasm.unsafe.memory import write_to_file
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Guest
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.runtime.caller import Guest
 
 __all__ = ["ImageTransfer", "IsolatedPreloader", "StartImage", "copy_bytes", "sealed_image"]
 

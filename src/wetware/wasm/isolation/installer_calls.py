@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.base.guest_protocol.installation import INSTALLER_NAME
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable

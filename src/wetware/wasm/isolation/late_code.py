@@ -17,17 +17,17 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.records import record
 from wetware.errors import LocalError
-from wetware.wasm.engine import Component, Module
+from wetware.wasm.binary.types import PAGE_SIZE, MemoryType
 from wetware.wasm.isolation.messages import MessageError
-from wetware.wasm.loading.types import PAGE_SIZE, MemoryType
 from wetware.wasm.memory.memory_image import (
     MemoryImage,
     MemoryRange,
     differing_ranges,
     merge_nearby_page_ranges,
 )
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 from wetware.wasm.python.installed_modules import MAX_MODULES
-from wetware.wasm.sandbox_access import CHUNK_BYTES
+from wetware.wasm.runtime.engine import Component, Module
 from wetware.wasm.unsafe.engine import RejectedCodeError
 from wetware.wasm.unsafe.memory import Mapping as MemoryMapping
 

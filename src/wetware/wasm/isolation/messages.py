@@ -13,11 +13,11 @@ from __future__ import annotations
 import socket
 import struct
 import sys
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
-from wetware.wasm.buffers import copy_range
+from wetware.wasm.common.buffers import copy_range
+from wetware.wasm.system.file_rules import Directory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
 
 __all__ = [
-    "Directory",
     "ExitReport",
     "MessageError",
     "MessageParser",
@@ -199,15 +198,6 @@ class Stream(NamedTuple):
     kind: str
     filetype: int
     content: bytes = b""
-
-
-@dataclass(frozen=True, slots=True)
-class Directory:
-    """A granted directory: its paths in the worker (set when its descriptor arrives) and for the guest."""
-
-    host: str
-    guest: str
-    writable: bool
 
 
 class Task(NamedTuple):

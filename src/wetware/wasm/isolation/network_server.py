@@ -22,8 +22,8 @@ from wetware.wasm.isolation.messages import MAX_CONNECTIONS, U32, MessageError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.wasm.streams.network import ConnectionAttempt, Network
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 
 __all__ = ["NetworkServer"]
 

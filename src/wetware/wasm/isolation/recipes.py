@@ -17,27 +17,27 @@ import pickle
 from typing import TYPE_CHECKING, ClassVar
 
 from wetware.base.records import record
-from wetware.wasm.engine import Engine
-from wetware.wasm.loading.bytecode import BytecodeCache
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.program import CoreModuleProgram
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.core_module.program import CoreModuleProgram
+from wetware.wasm.runtime.bytecode import BytecodeCache
+from wetware.wasm.runtime.engine import Engine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from wetware.wasm.binary.component import ComponentInfo
+    from wetware.wasm.binary.types import MemoryType, TableType
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.component.reader import ComponentInfo
-    from wetware.wasm.engine import Component, Module
+    from wetware.wasm.core_module.linkage import Linkage
     from wetware.wasm.isolation.worker_commands import WorkerCommands
-    from wetware.wasm.linkage import Linkage
-    from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory.memory_budget import MemoryBudget
     from wetware.wasm.memory.memory_image import MemoryImage
-    from wetware.wasm.program import CoreModuleProperties, Program
     from wetware.wasm.python.import_inputs import ImportInputs
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.loaded_interpreter import Runner
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.runtime.engine import Component, Module
+    from wetware.wasm.runtime.program import CoreModuleProperties, Program
 
 __all__ = [
     "ComponentRecipe",
@@ -66,7 +66,7 @@ class Engines:
     loads_late = False
 
     def __init__(self, *, interpreted: bool) -> None:
-        from wetware.wasm.linkage import Linkage
+        from wetware.wasm.core_module.linkage import Linkage
 
         self._interpreted = interpreted
         self.core = Engine(worker=True, interpreted=interpreted, threads=False)
@@ -129,7 +129,7 @@ class Engines:
         native code that the node compiled for itself.
         """
         from wetware.wasm.component.linkage import ComponentLinkage
-        from wetware.wasm.memory.image_memory import ImageMemories
+        from wetware.wasm.runtime.image_memory import ImageMemories
 
         key = worker, command and not worker
         if key not in self._interpreters:
@@ -145,7 +145,7 @@ class Engines:
         If `command` is true, the engine has the configuration for `ww` commands (`COMMAND`).
         """
         if command not in self._components:
-            import wetware.wasm.component.reader
+            import wetware.wasm.binary.component
             import wetware.wasm.isolation.file_mirror
             import wetware.wasm.isolation.sealed_files
             import wetware.wasm.isolation.worker_snapshot
@@ -236,7 +236,7 @@ class InterpreterRecipe:
 
     def load(self, engines: Engines, code: str, image: str, *modules: str) -> Runner:
         """Map the interpreter's files, and resolve its imports."""
-        from wetware.wasm.memory.image_memory import MemoryImage
+        from wetware.wasm.runtime.image_memory import MemoryImage
 
         engines.commands().load_package(self.shell, modules[len(self.modules) :])
         modules = modules[: len(self.modules)]

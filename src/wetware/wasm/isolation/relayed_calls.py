@@ -15,10 +15,10 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Final, Protocol
 
-from wetware.wasm.caller import ObjectCalls
-from wetware.wasm.event_loop import running_loop
+from wetware.wasm.common.event_loop import running_loop
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
+from wetware.wasm.runtime.caller import ObjectCalls
 
 if TYPE_CHECKING:
     import asyncio

@@ -13,7 +13,14 @@ from enum import IntEnum, auto
 from typing import Final
 
 from wetware.wasm.isolation.messages import MessageError
-from wetware.wasm.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, FileInfo, FileReply, bytes_of, text_of
+from wetware.wasm.posix.sandbox_access import (
+    CHUNK_BYTES,
+    PAGE_ENTRIES,
+    FileInfo,
+    FileReply,
+    bytes_of,
+    text_of,
+)
 
 WINDOW_BYTES: Final = 128 << 10
 """The most bytes of one stream that may be on their way."""

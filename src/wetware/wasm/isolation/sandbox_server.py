@@ -51,8 +51,8 @@ from wetware.wasm.isolation.sandbox_messages import (
 from wetware.wasm.posix.commands import MAX_PROGRAM_BYTES
 from wetware.wasm.posix.core.signals import MAX_SIGNAL, SIGKILL, shell_code
 from wetware.wasm.posix.process import MAX_LISTED_CHARACTERS, MAX_LISTED_WORDS
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 from wetware.wasm.python.installed_modules import MAX_MODULE_BYTES, MAX_MODULES, check_sizes, linking_failure
-from wetware.wasm.sandbox_access import CHUNK_BYTES
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from wetware.process.call_stacks import ProcessStack
     from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.posix.command_program import CommandRecipe
-    from wetware.wasm.sandbox_access import CommandRequest, FileReply, FileRequest
+    from wetware.wasm.posix.sandbox_access import CommandRequest, FileReply, FileRequest
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 

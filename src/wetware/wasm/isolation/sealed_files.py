@@ -13,10 +13,10 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.linux import memfd_create, seal_content
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import PROGRAM_FILES_SPACE, PROGRAM_MTIME_NS, Node
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.program_files import ProgramFiles
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

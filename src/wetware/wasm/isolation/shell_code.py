@@ -20,14 +20,14 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 from wetware.errors import WetwareError
-from wetware.wasm.loading.child_calls import code_version
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.child_calls import code_version
 from wetware.wasm.python.command_files import shell_commands
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.posix.command_loader import CommandLoader
 
 __all__ = ["shell_programs"]

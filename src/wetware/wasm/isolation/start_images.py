@@ -38,11 +38,11 @@ from wetware.wasm.python.preloader import UNUSABLE_MEMORY
 from wetware.wasm.python.program import PRELOADED_PROCESS_NAME
 
 if TYPE_CHECKING:
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.compiled_cache import CompiledCache
+    from wetware.wasm.compiling.spawner import Spawner
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiled_cache import CompiledCache
-    from wetware.wasm.loading.spawner import Spawner
     from wetware.wasm.memory.node_memory import NodeMemory
     from wetware.wasm.python.preloading import IsolatedRunner
     from wetware.wasm.python.program import PythonProgram

@@ -4,7 +4,7 @@ Invariants:
 
 1. An entry's name hashes all that went into its image: the program, the interpreter and `HOME`. No name is
    that of native code, and an image from here runs only in confined workers, like a new one.
-2. An entry is used only if its MAC matches (`loading/compiled_cache.py`), and only as a sealed copy.
+2. An entry is used only if its MAC matches (`compiling/compiled_cache.py`), and only as a sealed copy.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ import os
 import struct
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.compiling.compiled_cache import entry_key
 from wetware.wasm.isolation.image_transfer import copy_bytes, sealed_image
-from wetware.wasm.loading.compiled_cache import entry_key
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.import_inputs import ImportInputs
 
 if TYPE_CHECKING:
+    from wetware.wasm.compiling.compiled_cache import CompiledCache
     from wetware.wasm.isolation.image_transfer import StartImage
-    from wetware.wasm.loading.compiled_cache import CompiledCache
     from wetware.wasm.python.program import PythonProgram
 
 __all__ = ["StoredImage"]

@@ -25,7 +25,7 @@ from collections import deque
 from contextvars import copy_context
 from typing import IO, TYPE_CHECKING, Final, Protocol
 
-from wetware.wasm.event_loop import is_running
+from wetware.wasm.common.event_loop import is_running
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, encode_message
 from wetware.wasm.isolation.network_server import NetworkServer
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 
     from wetware.wasm.isolation.relayed_calls import CallServer
     from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.network import Network
     from wetware.wasm.streams.outputs import Output
-    from wetware.wasm.wasi2.network import Network
 
 __all__ = ["StreamServer"]
 

@@ -18,7 +18,7 @@ import socket
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.errors import InternalError, LocalError
-from wetware.wasm.event_loop import new_event
+from wetware.wasm.common.event_loop import new_event
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.messages import START_TASK, Task, encode_message
 from wetware.wasm.limits import DEFAULT_LIMITS

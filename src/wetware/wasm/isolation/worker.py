@@ -32,26 +32,26 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import Exited, ExitReason, Trapped
-from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.common.traps import EndOfProcess
+from wetware.wasm.core_module.program import CoreModuleProgram
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.confinement import confine
-from wetware.wasm.isolation.files import landlock_version
 from wetware.wasm.isolation.guest_watch import SignalInterrupter, SliceTimer, WatchdogThread
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
 from wetware.wasm.isolation.relayed_calls import RelayedCalls
 from wetware.wasm.isolation.stack_requests import StackServer
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
-from wetware.wasm.isolation.system_calls import has_seccomp
 from wetware.wasm.isolation.trial import run_trial
-from wetware.wasm.loading.cid import Cid
 from wetware.wasm.posix.launcher import python_handlers
-from wetware.wasm.program import CoreModuleProgram
+from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
+from wetware.wasm.runtime.wasi_setup import OpenDirectory, WasiSetup
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi.setup import OpenDirectory, WasiSetup
+from wetware.wasm.system.file_rules import Directory, landlock_version
+from wetware.wasm.system.system_calls import has_seccomp
 
 if TYPE_CHECKING:
     import asyncio
@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.messages import Stream, Task
     from wetware.wasm.isolation.recipes import Engines
     from wetware.wasm.isolation.worker_sandbox import WorkerSandbox
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["run"]
 
@@ -514,7 +514,7 @@ def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting, stack_socket: sock
 
     program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
     if fiber.wasi is not None and (opened := fiber.wasi.directories):
-        granted = [messages.Directory(each.alias, each.guest, each.writable) for each in opened]
+        granted = [Directory(each.alias, each.guest, each.writable) for each in opened]
         task = task._replace(directories=granted)
     confine(task, make_threads, interpreted=program.engine.interpreted)
     lasting.program = program

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
 from wetware.wasm import posix
-from wetware.wasm.engine import Engine, Module
 from wetware.wasm.posix.command_program import CommandEngine, CommandProgram, CommandRecipe
 from wetware.wasm.python.command_files import COMMAND_FOLDER, shell_commands
 from wetware.wasm.python.shipped_wheels import mapped_pack
+from wetware.wasm.runtime.engine import Engine, Module
 from wetware.wasm.unsafe.engine import RejectedCodeError
 
 if TYPE_CHECKING:

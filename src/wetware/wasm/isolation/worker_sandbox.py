@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Trapped
-from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.command_streams import WorkerStream
 from wetware.wasm.isolation.installer_calls import InstallerCalls
@@ -33,15 +32,15 @@ from wetware.wasm.posix.core.signals import SIGKILL, shell_code
 from wetware.wasm.posix.file_requests import perform
 from wetware.wasm.posix.port_bridge import PortBridge
 from wetware.wasm.posix.sandbox import Sandbox, process_of
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, FileReply
 from wetware.wasm.python.program import PythonProgram
-from wetware.wasm.sandbox_access import CHUNK_BYTES, FileReply
+from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.wasm.fiber import FiberScheduler
     from wetware.wasm.isolation.guest_watch import SliceTimer
     from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.isolation.recipes import Engines
@@ -49,9 +48,10 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.command_program import CommandRecipe
     from wetware.wasm.posix.commands import Executable
     from wetware.wasm.posix.process import Launch
-    from wetware.wasm.program import Program
+    from wetware.wasm.posix.sandbox_access import CommandRequest
     from wetware.wasm.python.loaded_interpreter import Runner
-    from wetware.wasm.sandbox_access import CommandRequest
+    from wetware.wasm.runtime.fiber import FiberScheduler
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["WorkerSandbox"]
 

@@ -26,7 +26,6 @@ from wetware.wasm.files.saved_files import NO_FILES, SavedFiles
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
-from wetware.wasm.memory.image_memory import changed_pages, idle_memory_of
 from wetware.wasm.memory.memory_image import MemoryImage, MemoryRange, PageRun, visible_page_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import (
@@ -34,13 +33,14 @@ from wetware.wasm.python.resumed import (
     ResumedProgram,
     check_no_threads,
 )
+from wetware.wasm.runtime.image_memory import changed_pages, idle_memory_of
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Guest
     from wetware.wasm.isolation.file_mirror import FileSender
     from wetware.wasm.isolation.streams import Link
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.runtime.caller import Guest
 
 __all__ = [
     "LatestMemory",

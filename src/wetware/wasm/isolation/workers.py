@@ -26,7 +26,6 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.system.linux import memfd_create, pidfd_open
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
-from wetware.wasm.helper_process import start_helper
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
 from wetware.wasm.isolation.guest import START_TIMEOUT_SECONDS, IsolatedGuest
 from wetware.wasm.isolation.idle_workers import IdleWorkers
@@ -40,6 +39,7 @@ from wetware.wasm.isolation.records import (
 )
 from wetware.wasm.isolation.trial import Trial, is_refusal, is_refused_start
 from wetware.wasm.isolation.worker_handle import Worker
+from wetware.wasm.system.helper_process import start_helper
 
 if TYPE_CHECKING:
     from collections.abc import Callable

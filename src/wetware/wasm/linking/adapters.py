@@ -14,9 +14,9 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.binary.cursor import leb, signed_leb
 from wetware.wasm.linking.relocations import MEMORY_BASE, RELOCATION_EXPORT, TABLE_BASE, read_pointers
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, read_index
-from wetware.wasm.loading.binary import leb, signed_leb
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -22,9 +22,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.binary.cursor import Buffer, Cursor, leb, signed_leb
+from wetware.wasm.binary.instructions import GrowInstructionFinder, ordinary_instructions_pattern
 from wetware.wasm.linking.shared_library import TAG, split_function_type
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowInstructionFinder, ordinary_instructions_pattern
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

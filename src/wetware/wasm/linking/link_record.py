@@ -10,9 +10,9 @@ import json
 from dataclasses import asdict, dataclass, field
 from typing import Final
 
-from wetware.wasm.component.index_spaces import IndexSpaces, section
+from wetware.wasm.binary.cursor import Buffer, name_bytes
+from wetware.wasm.binary.index_spaces import IndexSpaces, section
 from wetware.wasm.linking.shared_library import UnlinkableError
-from wetware.wasm.loading.binary import Buffer, name_bytes
 
 __all__ = ["LinkRecord"]
 

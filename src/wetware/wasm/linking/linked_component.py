@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Final
 from blake3 import blake3
 
 from wetware.base.guest_protocol.library_names import exact_library_name
-from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
+from wetware.wasm.binary.cursor import Buffer, byte_view, leb, name_bytes
+from wetware.wasm.binary.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.emscripten import SAME, redirect_to_translations
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
@@ -30,7 +31,6 @@ from wetware.wasm.linking.setup import EARLIER, build_address_exports_module, in
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.start_function import export_start_without_zeroing
-from wetware.wasm.loading.binary import Buffer, byte_view, leb, name_bytes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

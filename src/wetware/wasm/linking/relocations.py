@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.binary.cursor import Buffer, Cursor
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL
-from wetware.wasm.loading.binary import Buffer, Cursor
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -15,12 +15,12 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.binary.types import PAGE_SIZE
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATION_EXPORT
 from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, split_function_type
 from wetware.wasm.linking.start_function import START_EXPORT
-from wetware.wasm.loading.types import PAGE_SIZE
+from wetware.wasm.runtime.engine import wat_to_wasm
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -49,7 +49,7 @@ def build_address_exports_module(layout: Layout, more: int) -> bytes:
 
     The module also exports the functions that libraries import from themselves, and calls them through the
     table. It defines the exception tags, and stubs for undefined weak functions and refused functions. A
-    stub's name appears in the backtrace, where `wasm/traps.py` finds it.
+    stub's name appears in the backtrace, where `wasm/common/traps.py` finds it.
     """
     exports = []
     for name, kind in layout.tags.items():  # the earlier ones come first, as imports must

@@ -16,9 +16,9 @@ from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
-from wetware.wasm.loading.binary import Buffer, Cursor, byte_view, export_entry, leb, name_bytes
-from wetware.wasm.loading.instructions import skip_expression
-from wetware.wasm.loading.module import MAX_IMPORTS
+from wetware.wasm.binary.cursor import Buffer, Cursor, byte_view, export_entry, leb, name_bytes
+from wetware.wasm.binary.instructions import skip_expression
+from wetware.wasm.binary.module import MAX_IMPORTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -1,17 +1,18 @@
 """Makes a library trap when its C stack overflows, instead of overwriting the heap below the stack.
 
-The interpreter exports the lowest address of the stack in use (`python/c_stack.py`). The library imports it,
-and compares it with each new value of the stack pointer. This covers fixed frames as well as `alloca`.
+The interpreter exports the lowest address of the stack in use (`python/patches/c_stack.py`). The library
+imports it, and compares it with each new value of the stack pointer. This covers fixed frames as well as
+`alloca`.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.binary.cursor import Buffer, Cursor, leb, signed_leb
+from wetware.wasm.binary.instructions import GrowInstructionFinder, ordinary_instructions_pattern
+from wetware.wasm.binary.merging import STACK_POINTER_GLOBAL
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, LibraryImport
-from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowInstructionFinder, ordinary_instructions_pattern
-from wetware.wasm.loading.merging import STACK_POINTER_GLOBAL
 
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.binary.cursor import Cursor
+from wetware.wasm.binary.instructions import GrowInstructionFinder
 from wetware.wasm.linking.shared_library import FUNCTION
-from wetware.wasm.loading.binary import Cursor
-from wetware.wasm.loading.instructions import GrowInstructionFinder
 
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary

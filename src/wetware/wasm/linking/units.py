@@ -14,7 +14,9 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.index_spaces import IMPORT, Alias, IndexSpaces, UnknownDefinitionError, section
+from wetware.wasm.binary.cursor import Buffer, MalformedModuleError, byte_view, leb, name_bytes
+from wetware.wasm.binary.index_spaces import IMPORT, Alias, IndexSpaces, UnknownDefinitionError, section
+from wetware.wasm.binary.module import read_module
 from wetware.wasm.linking.layout import ADDRESSES_MODULE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
@@ -26,13 +28,11 @@ from wetware.wasm.linking.shared_library import (
     UnlinkableError,
     read_index,
 )
-from wetware.wasm.loading.binary import Buffer, MalformedModuleError, byte_view, leb, name_bytes
-from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from wetware.wasm.loading.module import ModuleInfo
+    from wetware.wasm.binary.module import ModuleInfo
 
 __all__ = ["CompilationUnits", "split_into_compilation_units"]
 
@@ -94,7 +94,9 @@ def _split(data: Buffer) -> CompilationUnits:
 
 
 def _is_compiled_separately(module: SharedLibrary) -> bool:
-    if module.start is not None:  # compiled alone, it would be deferred (`loading/preparation.py`) for ever
+    if (
+        module.start is not None
+    ):  # compiled alone, it would be deferred (`compiling/rewrites/preparation.py`) for ever
         return False
     # Even a small library is a unit: otherwise each set of packages would compile it again.
     is_library = any(each.module == ADDRESSES_MODULE for each in module.imports)

@@ -30,37 +30,38 @@ from wetware.base.system.host_paths import open_host_path
 from wetware.base.text import NotTextError, strip_bom
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError, NotRunnableError
-from wetware.wasm.engine import Engine, InvalidModuleError, Module
-from wetware.wasm.linkage import Linkage
-from wetware.wasm.loading.bytecode import BytecodeCache
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiler import Compiler
-from wetware.wasm.loading.inspection import (
-    CoreModuleSummary,
-    assemble_text,
-    inspect_component,
-    inspect_core_module,
-    is_cheap_to_inspect,
-)
-from wetware.wasm.loading.module import (
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.module import (
     DEFAULT_MAX_MODULE_BYTES,
     ModuleKind,
     ModuleTooLargeError,
     kind_of,
 )
-from wetware.wasm.loading.shared_loads import SharedLoads
-from wetware.wasm.loading.turns import on_behalf_of
+from wetware.wasm.compiling.compiler import Compiler
+from wetware.wasm.compiling.inspection import (
+    CoreModuleSummary,
+    assemble_text,
+    inspect_core_module,
+    is_cheap_to_inspect,
+)
+from wetware.wasm.compiling.shared_loads import SharedLoads
+from wetware.wasm.compiling.turns import on_behalf_of
+from wetware.wasm.component.inspection import inspect_component
+from wetware.wasm.core_module.linkage import Linkage
+from wetware.wasm.core_module.program import CoreModuleProgram
 from wetware.wasm.memory.memory_budget import memory_budget
 from wetware.wasm.memory.memory_maps import memory_map_count
 from wetware.wasm.memory.node_memory import NodeMemory
-from wetware.wasm.program import CoreModuleProgram, Program
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, bundle, is_bundle
+from wetware.wasm.runtime.bytecode import BytecodeCache
+from wetware.wasm.runtime.engine import Engine, InvalidModuleError, Module
+from wetware.wasm.runtime.program import Program
 
 if TYPE_CHECKING:
+    from wetware.wasm.compiling.spawner import Spawner
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodeCache
     from wetware.wasm.isolation.start_images import StartImages
-    from wetware.wasm.loading.spawner import Spawner
     from wetware.wasm.posix.command_loader import CommandLoader
     from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleBytecodeCache, ModuleCompiler

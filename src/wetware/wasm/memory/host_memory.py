@@ -10,9 +10,9 @@ from __future__ import annotations
 from typing import Final, Protocol
 
 from wetware.process.reasons import Limit
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.allowances import PREPAID_HOST_BYTES
-from wetware.wasm.traps import EndOfProcess
 
 __all__ = ["FREE_BYTES", "HostMemory"]
 

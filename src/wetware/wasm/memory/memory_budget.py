@@ -29,16 +29,14 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.wasm.loading.module import ModuleInfo
-    from wetware.wasm.loading.types import MemoryType, TableType
+    from wetware.wasm.binary.types import MemoryType, TableType
 
-__all__ = ["TABLE_ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "instance_bytes", "memory_budget"]
+__all__ = ["TABLE_ELEMENT_BYTES", "MemoryBudget", "MemoryLimitError", "memory_budget"]
 
 TABLE_ELEMENT_BYTES = 8
 FREE_INSTANCE_BYTES = 1 << 20
 """The part of a process's instances that is not counted. The instances of most programs are smaller."""
 _TABLE_BUDGET_DIVISOR = 16
-_TAG_SECTION = 13
 
 
 class MemoryLimitError(LimitError):
@@ -68,17 +66,6 @@ class MemoryBudget:
         """The bytes by which tables and instances exceed their usual sixteenth of the limit."""
         size = self.tables_at_most + self.instances
         return max(0, size - (size + self.memory_bytes) // _TABLE_BUDGET_DIVISOR)
-
-
-def instance_bytes(module: ModuleInfo) -> int:
-    """Return an upper bound on the engine's memory for one instance, apart from its memories and tables."""
-    tags = module.section(_TAG_SECTION)
-    exported = sum(each.kind == "function" for each in module.exports)
-    referenced = min(len(module.functions), module.elements + exported + module.globals)
-    values = (
-        module.globals + module.kept_elements + module.data_segments + (tags.end - tags.start if tags else 0)
-    )
-    return 1024 + 64 * len(module.imports) + 32 * referenced + 16 * values
 
 
 def memory_budget(

@@ -18,18 +18,18 @@ import time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LimitError, WetwareError
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.posix.python_child import python_program, variables_of
 from wetware.wasm.python.installed_modules import SITE_PACKAGES, check_sizes, list_modules
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.posix.process_files import ProcessFiles
     from wetware.wasm.posix.sandbox import Sandbox
-    from wetware.wasm.program import Program
     from wetware.wasm.python.loaded_interpreter import Runner
+    from wetware.wasm.runtime.program import Program
 
     _Done = Callable[[Program | WetwareError], None]
 

@@ -18,18 +18,18 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm.engine import CODE_SUFFIX
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.inspection import is_cheap_to_inspect
-from wetware.wasm.loading.shared_loads import SharedLoads
-from wetware.wasm.loading.turns import current_account, on_behalf_of
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.inspection import is_cheap_to_inspect
+from wetware.wasm.compiling.shared_loads import SharedLoads
+from wetware.wasm.compiling.turns import current_account, on_behalf_of
 from wetware.wasm.posix.calls.table import inspect_command
 from wetware.wasm.posix.command_program import CommandEngine, CommandProgram, CommandRecipe
 from wetware.wasm.python.data_package import NATIVE_CODE_FOLDER, installed_file
+from wetware.wasm.runtime.engine import CODE_SUFFIX
 
 if TYPE_CHECKING:
-    from wetware.wasm.engine import Engine
-    from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.compiling.compiler import Compiler
+    from wetware.wasm.runtime.engine import Engine
 
 __all__ = ["CommandLoader"]
 
@@ -115,7 +115,9 @@ class CommandLoader:
         return program
 
     async def _compile_with_checks(self, cid: Cid, source: bytes) -> CommandProgram:
-        from wetware.wasm.loading.preemption_checks import add_preemption_checks  # the shell does not need it
+        from wetware.wasm.compiling.rewrites.preemption_checks import (
+            add_preemption_checks,  # the shell does not need it
+        )
 
         checked = await self._compiler.call(partial(add_preemption_checks, source), cache_as=cid)
         # Under `cid`, the cache may have code without the checks, from a spawn of the same bytes.

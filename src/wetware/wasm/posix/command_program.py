@@ -7,26 +7,26 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.records import record
 from wetware.process.reasons import Limit
-from wetware.wasm.loading.bytecode import BytecodeCache
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.preparation import START_EXPORT
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.common.traps import EndOfProcess
+from wetware.wasm.compiling.rewrites.preparation import START_EXPORT
 from wetware.wasm.memory.allowances import prepaid_bytes
-from wetware.wasm.memory.memories import Memories
 from wetware.wasm.memory.memory_budget import memory_budget
 from wetware.wasm.memory.memory_maps import memory_map_count
 from wetware.wasm.posix.calls.functions import host_functions
 from wetware.wasm.posix.calls.invocation import Invocation
 from wetware.wasm.posix.calls.paths import preopen_directories
 from wetware.wasm.posix.calls.table import CHILD_EXPORT, CommandSummary
-from wetware.wasm.program import Program
-from wetware.wasm.traps import EndOfProcess
+from wetware.wasm.runtime.bytecode import BytecodeCache
+from wetware.wasm.runtime.memories import Memories
+from wetware.wasm.runtime.program import Program
 from wetware.wasm.unsafe.store import LinkedModule, Linker
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Guest
-    from wetware.wasm.engine import Engine, Module
     from wetware.wasm.posix.forked_memory import ForkedMemory
     from wetware.wasm.posix.process import SandboxProcess
+    from wetware.wasm.runtime.caller import Guest
+    from wetware.wasm.runtime.engine import Engine, Module
     from wetware.wasm.unsafe.store import Store
 
 __all__ = ["CommandEngine", "CommandProgram", "CommandRecipe"]

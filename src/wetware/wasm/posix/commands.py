@@ -7,9 +7,9 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from wetware.base.distribution.package_extras import extra_advice
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.python.command_files import PYTHON_COMMANDS, command_in, shell_commands
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -9,23 +9,23 @@ from __future__ import annotations
 import errno
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import EINTR, FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import describe
 from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.streams.inputs import BytesInput
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.descriptors import ForeignDescriptor, file_input_stream, file_output_stream
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process_files import ProcessFiles
     from wetware.wasm.posix.sandbox_files import SandboxFiles
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.waker import Waker
 
 __all__ = [

@@ -17,10 +17,10 @@ from wetware.wasm.wasi2.filesystem import PATH_OF_OPEN_FILE
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.files.file_types import Stat
-    from wetware.wasm.wasi.setup import OpenDirectory
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 __all__ = ["ComponentView", "list_mounts"]
 

@@ -12,6 +12,7 @@ import contextlib
 import stat
 from typing import TYPE_CHECKING, Final, Self
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import (
     DIRECTORY,
@@ -20,10 +21,9 @@ from wetware.wasm.files.file_types import (
     WRITE_LOCK,
     FileError,
 )
+from wetware.wasm.files.listing import DIRENT_HEADER, entries
 from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.pipes import CAPACITY_BYTES
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import DIRENT_HEADER, entries
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_nodes import Node
@@ -176,7 +176,7 @@ class Description:
             self._files.set_size(self._number, _checked_offset(size))
 
     def entries(self, cookie: int, mount_points: dict[bytes, Stat] | None = None) -> tuple[bytes, bool]:
-        """Return a folder's entries from a cookie on (`wasi/listing.py`), and whether they are the last."""
+        """Return a folder's entries from a cookie on (`files/listing.py`), and whether they are the last."""
         if self.filetype != abi.FILETYPE_DIRECTORY:
             raise FileError(abi.ENOTDIR)
         with self._files.lock:

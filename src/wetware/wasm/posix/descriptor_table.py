@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.descriptions import access_flags, describe
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from wetware.wasm.posix.descriptions import Description

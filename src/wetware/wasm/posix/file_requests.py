@@ -8,10 +8,11 @@ import posixpath
 import stat
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
-from wetware.wasm.sandbox_access import (
+from wetware.wasm.posix.sandbox_access import (
     CHUNK_BYTES,
     MAX_REPLACEMENT_BYTES,
     PAGE_ENTRIES,
@@ -20,15 +21,14 @@ from wetware.wasm.sandbox_access import (
     bytes_of,
     text_of,
 )
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.posix.descriptions import Description
+    from wetware.wasm.posix.sandbox_access import FileRequest
     from wetware.wasm.posix.sandbox_files import SandboxFiles
-    from wetware.wasm.sandbox_access import FileRequest
 
 __all__ = ["perform"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.loading.types import PAGE_SIZE
+from wetware.wasm.binary.types import PAGE_SIZE
 
 if TYPE_CHECKING:
     from wetware.wasm.unsafe.memory import Region

@@ -14,8 +14,8 @@ from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.open_files import Descriptor
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker

@@ -11,11 +11,11 @@ if TYPE_CHECKING:
 
     from wetware.errors import WetwareError
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.commands import Executable
     from wetware.wasm.posix.process import Launch
-    from wetware.wasm.program import Program
     from wetware.wasm.python.loaded_interpreter import Runner
+    from wetware.wasm.runtime.fiber import Fiber
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["Launcher", "python_handlers"]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.sandbox_access import PAGE_ENTRIES
-from wetware.wasm.wasi.listing import entries
+from wetware.wasm.files.listing import entries
+from wetware.wasm.posix.sandbox_access import PAGE_ENTRIES
 
 if TYPE_CHECKING:
     from wetware.wasm.memory.host_memory import HostMemory

@@ -14,7 +14,7 @@ import errno
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
+from wetware.wasm.posix.sandbox_access import PORT_HEADROOM_BYTES, PORT_PART_BYTES
 from wetware.wasm.wasi2.loopback import SocketError, SocketEvents
 
 if TYPE_CHECKING:

@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit, Trapped
+from wetware.wasm.common import abi
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import ENOEXEC, hint_for, resolve, search_path
 from wetware.wasm.posix.core.signals import (
@@ -32,18 +34,16 @@ from wetware.wasm.posix.core.signals import (
 from wetware.wasm.posix.host_streams import is_keyboard
 from wetware.wasm.posix.terminal_input import prompt_arguments
 from wetware.wasm.posix.tool_settings import settings_paths
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.core.process_tree import Member, Waited
     from wetware.wasm.posix.process_files import ProcessFiles
     from wetware.wasm.posix.sandbox import Sandbox
     from wetware.wasm.posix.terminal_input import TerminalInput
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.fiber import Fiber
+    from wetware.wasm.runtime.program import Program
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["MAX_ARGUMENT_BYTES", "MAX_LISTED_CHARACTERS", "MAX_LISTED_WORDS", "Launch", "SandboxProcess"]

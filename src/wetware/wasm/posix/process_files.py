@@ -12,6 +12,7 @@ import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypedDict, Unpack
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import (
     CREATE,
     DEFAULT_UMASK,
@@ -23,14 +24,13 @@ from wetware.wasm.files.file_types import (
     FileUser,
     Stat,
 )
+from wetware.wasm.files.listing import entries
 from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_storage import check_writable
 from wetware.wasm.posix.descriptions import Description, PipeEnd, access_flags, describe
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS, DescriptorTable
 from wetware.wasm.posix.tool_settings import normalized
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import entries
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

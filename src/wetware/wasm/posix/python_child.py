@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND
 from wetware.base.hash_seed import SEED_VARIABLE, SEED_WARNING, asks_for_hash_seed
 from wetware.errors import LocalError
+from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.memory.allowances import prepaid_bytes
@@ -28,16 +29,15 @@ from wetware.wasm.posix.python.state import state_of
 from wetware.wasm.python.installed_modules import SITE_PACKAGES
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram
-from wetware.wasm.traps import EndOfProcess, trap
 from wetware.wasm.unsafe.component import ComponentImports
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.python.import_inputs import ImportInputs
     from wetware.wasm.python.loaded_interpreter import Runner
+    from wetware.wasm.runtime.caller import Caller, Guest
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import Store
 

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Limit
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import DEFAULT_PATH, ENOEXEC
 from wetware.wasm.posix.core.process_tree import ROOT_PID, ProcessTree
@@ -29,21 +30,20 @@ from wetware.wasm.posix.core.signals import SIGINT, SIGKILL, SIGPIPE, shell_code
 from wetware.wasm.posix.lock_queue import LockQueue
 from wetware.wasm.posix.process import Launch, SandboxProcess
 from wetware.wasm.posix.process_files import ProcessFiles
+from wetware.wasm.posix.sandbox_access import INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
 from wetware.wasm.posix.sandbox_files import SandboxFiles
 from wetware.wasm.posix.terminal_input import TerminalInput
 from wetware.wasm.posix.tree_usage import TreeUsage
 from wetware.wasm.python.program import PythonProgram
-from wetware.wasm.sandbox_access import INTERRUPT_KEY_SIGNAL, TERMINAL_COMMAND
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
     from typing import Literal
 
-    from wetware.wasm.caller import Caller
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.child_interpreters import ChildInterpreters
     from wetware.wasm.posix.core.process_tree import Action
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.fiber import Fiber
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 

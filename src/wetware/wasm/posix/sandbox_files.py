@@ -19,9 +19,9 @@ from wetware.wasm.posix.paged_listings import PagedListings
 from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.posix.descriptions import Description
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 

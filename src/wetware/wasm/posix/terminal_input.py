@@ -6,7 +6,7 @@ import posixpath
 import re
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.sandbox_access import END_OF_FILE_KEY, INTERRUPT_KEY
+from wetware.wasm.posix.sandbox_access import END_OF_FILE_KEY, INTERRUPT_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

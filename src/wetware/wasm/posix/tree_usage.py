@@ -14,9 +14,9 @@ from wetware.errors import LimitError
 from wetware.process.reasons import Limit
 
 if TYPE_CHECKING:
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.posix.command_program import CommandProgram
-    from wetware.wasm.program import Program
+    from wetware.wasm.runtime.fiber import Fiber
+    from wetware.wasm.runtime.program import Program
 
 __all__ = ["TreeUsage"]
 

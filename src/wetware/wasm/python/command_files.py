@@ -11,9 +11,9 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.installation import command_scripts
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import PROGRAM_MTIME_NS, SYSTEM_FILES_SPACE, LazyEntries, Node
 from wetware.wasm.python.sudo_script import SUDO_SCRIPT
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from pathlib import Path

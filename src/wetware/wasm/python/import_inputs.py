@@ -16,7 +16,7 @@ from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARI
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from wetware.wasm.wasi.setup import WasiSetup
+    from wetware.wasm.runtime.wasi_setup import WasiSetup
 
 __all__ = [
     "ALL_FOLDERS",

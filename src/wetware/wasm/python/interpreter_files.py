@@ -19,23 +19,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.binary.merging import LinkAddresses
+from wetware.wasm.binary.types import PAGE_SIZE, MemoryType, TableType
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
-from wetware.wasm.component.fusing import merge_core_modules
-from wetware.wasm.component.image import split_data_segments
-from wetware.wasm.component.numbered_handles import rewrite_handles_as_numbers
-from wetware.wasm.component.pthreads import GilLayout
-from wetware.wasm.component.reader import read_component
 from wetware.wasm.linking.link_record import LinkRecord
 from wetware.wasm.linking.linked_component import interpreter_of, link
 from wetware.wasm.linking.units import CompilationUnits, split_into_compilation_units
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.merging import LinkAddresses
-from wetware.wasm.loading.types import PAGE_SIZE, MemoryType, TableType
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import data_package
-from wetware.wasm.python.c_stack import make_stack_growable
-from wetware.wasm.python.core_module import CoreModule
-from wetware.wasm.python.immortal import make_immortal
 from wetware.wasm.python.interpreter_addresses import (
     InterpreterAddresses,
     find_gil,
@@ -43,10 +36,17 @@ from wetware.wasm.python.interpreter_addresses import (
 )
 from wetware.wasm.python.interpreter_manifest import read_interpreter_files
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
-from wetware.wasm.python.optimized_functions import use_optimized_functions
-from wetware.wasm.python.password_hashes import add_password_hashes
-from wetware.wasm.python.slot_corrections import correct_type_slots
-from wetware.wasm.python.sqlite_corrections import correct_sqlite
+from wetware.wasm.python.patches.c_stack import make_stack_growable
+from wetware.wasm.python.patches.core_module import CoreModule
+from wetware.wasm.python.patches.fusing import merge_core_modules
+from wetware.wasm.python.patches.image import split_data_segments
+from wetware.wasm.python.patches.immortal import make_immortal
+from wetware.wasm.python.patches.numbered_handles import rewrite_handles_as_numbers
+from wetware.wasm.python.patches.optimized_functions import use_optimized_functions
+from wetware.wasm.python.patches.password_hashes import add_password_hashes
+from wetware.wasm.python.patches.pthreads import GilLayout
+from wetware.wasm.python.patches.slot_corrections import correct_type_slots
+from wetware.wasm.python.patches.sqlite_corrections import correct_sqlite
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -6,13 +6,13 @@ import json
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm.component.reader import read_component
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.types import MemoryType, TableType
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.component import read_component
+from wetware.wasm.binary.types import MemoryType, TableType
 from wetware.wasm.memory.dirty_pages import OwnedFile
-from wetware.wasm.memory.image_memory import MemoryImage
 from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
 from wetware.wasm.python.loaded_interpreter import InterpreterParts
+from wetware.wasm.runtime.image_memory import MemoryImage
 
 if TYPE_CHECKING:
     from pathlib import Path

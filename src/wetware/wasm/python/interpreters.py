@@ -19,21 +19,21 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
 from wetware.errors import WetwareError
+from wetware.wasm.compiling.turns import from_elsewhere
 from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.loading.turns import from_elsewhere
-from wetware.wasm.memory.image_memory import ImageMemories
 from wetware.wasm.python import linked_interpreter, runner
+from wetware.wasm.runtime.image_memory import ImageMemories
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
-    from wetware.wasm.engine import Engine
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.linking.units import CompilationUnits
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.python.loaded_interpreter import InterpreterParts
     from wetware.wasm.python.runner import Runner
+    from wetware.wasm.runtime.engine import Engine
 
 __all__ = ["Interpreters"]
 

@@ -25,8 +25,8 @@ from blake3 import blake3
 
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.linking.shared_library import SharedLibrary
-from wetware.wasm.loading.cid import Cid
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_manifest import read_interpreter_files
@@ -35,9 +35,9 @@ from wetware.wasm.python.wheels import is_library
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.linking.units import CompilationUnits
-    from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
 
 __all__ = [

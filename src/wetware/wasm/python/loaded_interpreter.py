@@ -12,13 +12,13 @@ from wetware.base.records import field, record
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.binary.types import MemoryType, TableType
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.engine import Component, Module
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.memory_image import MemoryImage
     from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
+    from wetware.wasm.runtime.engine import Component, Module
     from wetware.wasm.unsafe.component import ImportedInterface
 
 __all__ = ["InterpreterParts", "Runner"]

@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from blake3 import blake3
 
 from wetware.errors import LimitError, WetwareError
-from wetware.wasm.loading.compiled_cache import entry_key
+from wetware.wasm.compiling.compiled_cache import entry_key
 from wetware.wasm.python import data_package
 from wetware.wasm.streams.waker import Waker
 
@@ -39,10 +39,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from pathlib import Path
 
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.compiled_cache import CompiledCache
+    from wetware.wasm.compiling.spawner import Spawner
     from wetware.wasm.isolation.code import WorkerCode
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiled_cache import CompiledCache
-    from wetware.wasm.loading.spawner import Spawner
 
 __all__ = [
     "COMPILER_MAIN_SOURCE",

@@ -15,7 +15,7 @@ from typing import Final
 
 from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import BrokenError
-from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
+from wetware.wasm.binary.index_spaces import CORE_MODULE, IndexSpaces, section
 
 __all__ = ["optimize"]
 

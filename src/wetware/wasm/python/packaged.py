@@ -18,12 +18,12 @@ from typing import TYPE_CHECKING
 
 from wetware.base.distribution.package_extras import COMPRESSION
 from wetware.base.system.private_paths import scratch_folder
-from wetware.wasm.engine import CODE_SUFFIX, Component, Engine, Module
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.preparation import prepare
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.rewrites.preparation import prepare
 from wetware.wasm.python import data_package, runner
 from wetware.wasm.python.interpreter_files import SUFFIXES, prepare_linking, write_interpreter_files
 from wetware.wasm.python.optimizing import optimize
+from wetware.wasm.runtime.engine import CODE_SUFFIX, Component, Engine, Module
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

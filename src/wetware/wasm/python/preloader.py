@@ -11,9 +11,9 @@ from wetware.wasm.python.program import PythonProgram
 if TYPE_CHECKING:
     from collections.abc import Callable, ItemsView
 
-    from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.files.file_nodes import Node
     from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.runtime.caller import Caller, Guest
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import Store
 

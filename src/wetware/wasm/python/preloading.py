@@ -32,24 +32,24 @@ from wetware.base.system.private_directory import UnsafeDirectoryError, cache_ro
 from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.wasm.memory.image_memory import MemoryImage, idle_memory_of
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.import_inputs import ImportInputs
 from wetware.wasm.python.linked_interpreter import prune
 from wetware.wasm.python.module_code import code_cache_key
 from wetware.wasm.python.preloader import IMPORTS_FILE, UNUSABLE_MEMORY, PreloaderProgram
 from wetware.wasm.python.program import PRELOADED_PROCESS_NAME as PROCESS_NAME
+from wetware.wasm.runtime.image_memory import MemoryImage, idle_memory_of
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
 
-    from wetware.wasm.caller import Guest
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.spawner import Spawner
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.spawner import Spawner
-    from wetware.wasm.program import Program
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.runtime.caller import Guest
+    from wetware.wasm.runtime.program import Program
 
 __all__ = [
     "IMPORTS_FILE",

@@ -29,6 +29,8 @@ from typing import TYPE_CHECKING, ClassVar, Final, cast
 from wetware.base.guest_protocol.installation import SHIPPED_WHEELS
 from wetware.base.records import record
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
+from wetware.wasm.common.traps import UNCAUGHT_EXCEPTION
+from wetware.wasm.common.value_types import BOOL, U32, Signature, list_of, option, string, tuple_of
 from wetware.wasm.component.program import ComponentProgramBase
 from wetware.wasm.files.file_nodes import (
     DEVICES,
@@ -38,28 +40,26 @@ from wetware.wasm.files.file_nodes import (
     time_zones,
 )
 from wetware.wasm.files.file_tree import FileTree
-from wetware.wasm.memory.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.memory.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
 from wetware.wasm.python.program_files import MAX_LOADED_SOURCE_BYTES, ProgramFiles
 from wetware.wasm.python.shipped_wheels import WHEELS_FOLDER
 from wetware.wasm.python.stack_reader import StackReader
+from wetware.wasm.runtime.image_memory import ESTIMATED_DIRTY_BYTES, MemoryCopy, idle_memory_of
 from wetware.wasm.streams.inputs import CLOSED_INPUT
-from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.unsafe.component import Export
-from wetware.wasm.value_types import BOOL, U32, Signature, list_of, option, string, tuple_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from wetware.wasm.caller import Caller, Guest
-    from wetware.wasm.loading.bytecode import BytecodeCache
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.memory.image_memory import MemoryImage
-    from wetware.wasm.program import ModuleSource
+    from wetware.wasm.binary.cid import Cid
     from wetware.wasm.python.import_inputs import ImportInputs
     from wetware.wasm.python.module_code import ModuleBytecodeCache
     from wetware.wasm.python.runner import Runner
+    from wetware.wasm.runtime.bytecode import BytecodeCache
+    from wetware.wasm.runtime.caller import Caller, Guest
+    from wetware.wasm.runtime.image_memory import MemoryImage
+    from wetware.wasm.runtime.program import ModuleSource
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
@@ -258,7 +258,7 @@ class PythonProgram(ComponentProgramBase):
         return None if memory is None else (memory.mapping.loan, self.runner.parts.landmarks.printed)
 
     def begin_thread(self, store: Store, identifier: int) -> None:
-        """Start calling a new thread's entry point, in the thread's own instance (`wasm/threads.py`)."""
+        """Start calling a new thread's entry point, in the thread's own instance (`runtime/threads.py`)."""
         _RUN_THREAD.begin(store, identifier)
 
     # --- a process: an instance; `load`, unless the image was taken after one; and `run` ---

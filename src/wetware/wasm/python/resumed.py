@@ -15,21 +15,21 @@ from typing import TYPE_CHECKING
 
 from wetware.base.records import record
 from wetware.errors import LocalError
+from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.saved_files import NO_FILES, SavedEntry, SavedFiles
-from wetware.wasm.memory.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
-from wetware.wasm.traps import EndOfProcess, trap
+from wetware.wasm.runtime.image_memory import MemoryCopy, idle_memory_of
 from wetware.wasm.wasi2.descriptors import tree_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.memory_image import MemoryImage
+    from wetware.wasm.runtime.caller import Caller, Guest
     from wetware.wasm.unsafe.store import Store
 
 __all__ = [

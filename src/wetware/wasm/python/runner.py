@@ -33,26 +33,26 @@ from wetware.base.system.private_paths import scratch_folder
 from wetware.base.system.scratch import scratch_file
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.rewrites.preparation import REWRITE_VERSION
+from wetware.wasm.compiling.turns import current_turn
 from wetware.wasm.component.linkage import check_import_types
-from wetware.wasm.engine import CODE_SUFFIX, Engine, InvalidModuleError
-from wetware.wasm.installation import check_installation_unchanged
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.preparation import REWRITE_VERSION
-from wetware.wasm.loading.turns import current_turn
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python import data_package
 from wetware.wasm.python.interpreter_manifest import read_interpreter_files
 from wetware.wasm.python.loaded_interpreter import Runner
+from wetware.wasm.runtime.engine import CODE_SUFFIX, Engine, InvalidModuleError
+from wetware.wasm.system.installation import check_installation_unchanged
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.component.linkage import ComponentLinkage
-    from wetware.wasm.engine import Component, Module
-    from wetware.wasm.helper_process import Helper
     from wetware.wasm.linking.units import CompilationUnits
-    from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.loaded_interpreter import InterpreterParts
+    from wetware.wasm.runtime.engine import Component, Module
+    from wetware.wasm.system.helper_process import Helper
 
 __all__ = [
     "OPTIMIZED_LIBRARY",
@@ -469,7 +469,7 @@ def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
 
 
 async def _run_builder(directory: Path, output: Path) -> None:
-    from wetware.wasm.helper_process import ENGINE_VARIABLES, inherited, start_helper
+    from wetware.wasm.system.helper_process import ENGINE_VARIABLES, inherited, start_helper
 
     source = directory / "source"
     with scratch_file() as errors:

@@ -19,22 +19,22 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.binary.component import ComponentInfo, read_component
+from wetware.wasm.binary.types import PAGE_SIZE, MemoryType
 from wetware.wasm.component.linkage import check_component
-from wetware.wasm.component.reader import ComponentInfo, read_component
-from wetware.wasm.engine import InvalidModuleError
 from wetware.wasm.linking.units import split_into_compilation_units
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.types import PAGE_SIZE, MemoryType
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.memory.memory_image import MemoryImage
 from wetware.wasm.python.interpreter_addresses import InterpreterAddresses, find_interpreter_addresses
 from wetware.wasm.python.interpreter_files import InterpreterParts
 from wetware.wasm.python.runner import Runner, load_or_compile
+from wetware.wasm.runtime.engine import InvalidModuleError
 
 if TYPE_CHECKING:
+    from wetware.wasm.compiling.compiler import Compiler
     from wetware.wasm.component.linkage import ComponentLinkage
     from wetware.wasm.linking.units import CompilationUnits
-    from wetware.wasm.loading.compiler import Compiler
 
 __all__ = ["InvalidInterpreterError", "make_runner"]
 

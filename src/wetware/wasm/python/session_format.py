@@ -35,9 +35,9 @@ from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
 from wetware.errors import LocalError, WetwareError
+from wetware.wasm.binary.types import PAGE_SIZE
 from wetware.wasm.files.file_tree import SavedFile
 from wetware.wasm.limits import DEFAULT_LIMITS, Limits
-from wetware.wasm.loading.types import PAGE_SIZE
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 if TYPE_CHECKING:

@@ -12,8 +12,8 @@ import mmap
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_nodes import PROGRAM_MTIME_NS, SYSTEM_FILES_SPACE, LazyEntries, Node
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

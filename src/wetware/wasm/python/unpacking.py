@@ -19,8 +19,8 @@ from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError,
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiler import Compiler
+    from wetware.wasm.binary.cid import Cid
+    from wetware.wasm.compiling.compiler import Compiler
 
 __all__ = ["unpack", "unpacked_bytes"]
 

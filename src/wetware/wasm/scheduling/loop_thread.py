@@ -36,15 +36,15 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.loop_turns import SameIterationCallbacks
-from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 from wetware.wasm.scheduling.gil_yield import GilYield
 
 if TYPE_CHECKING:
     from collections.abc import Callable
     from threading import Lock
 
-    from wetware.wasm.fiber import Fiber
-    from wetware.wasm.scheduling.preemption import Clock
+    from wetware.wasm.runtime.fiber import Fiber
+    from wetware.wasm.runtime.preemption import Clock
     from wetware.wasm.scheduling.signal_mask import SignalMask
     from wetware.wasm.scheduling.thread_hop import LoopThreadThresholds
 

@@ -31,11 +31,11 @@ from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Limit, Trapped
 from wetware.process.states import Activity
-from wetware.wasm.engine import Engine
-from wetware.wasm.fiber import BLOCKED, ENDED, SLICE_EXPIRED, SLICE_NS, Fiber
 from wetware.wasm.memory.node_memory import NodeMemory
+from wetware.wasm.runtime.engine import Engine
+from wetware.wasm.runtime.fiber import BLOCKED, ENDED, SLICE_EXPIRED, SLICE_NS, Fiber
+from wetware.wasm.runtime.preemption import Clock
 from wetware.wasm.scheduling.loop_thread import LoopThread
-from wetware.wasm.scheduling.preemption import Clock
 from wetware.wasm.scheduling.run_queue import RunQueue, Share
 from wetware.wasm.scheduling.signal_mask import SignalMask
 from wetware.wasm.scheduling.thread_hop import (

@@ -19,7 +19,7 @@ import time
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.scheduling.preemption import TICK_SECONDS
+from wetware.wasm.runtime.preemption import TICK_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

@@ -21,10 +21,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from wetware.errors import ClosedError, LocalError
-from wetware.wasm.buffers import copy_range
-from wetware.wasm.event_loop import is_running, running_loop
+from wetware.wasm.common.abi import FILETYPE_SOCKET_STREAM
+from wetware.wasm.common.buffers import copy_range
+from wetware.wasm.common.event_loop import is_running, running_loop
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
-from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
 
 if TYPE_CHECKING:
     import asyncio

@@ -20,11 +20,11 @@ import threading
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import BrokenError, ClosedError, LocalError
-from wetware.wasm.buffers import copy_range
-from wetware.wasm.event_loop import new_event, running_loop
+from wetware.wasm.common.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
+from wetware.wasm.common.buffers import copy_range
+from wetware.wasm.common.event_loop import new_event, running_loop
 from wetware.wasm.limits import INPUT_BUFFER_BYTES
 from wetware.wasm.streams.waker import waker_to_keep
-from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker

@@ -24,11 +24,11 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.base.lines import lines
 from wetware.base.system.host_paths import open_host_path
 from wetware.errors import LocalError
-from wetware.wasm.buffers import copy_range
-from wetware.wasm.event_loop import is_running, running_loop
+from wetware.wasm.common.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
+from wetware.wasm.common.buffers import copy_range
+from wetware.wasm.common.event_loop import is_running, running_loop
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES, LINE_BUFFER_BYTES
 from wetware.wasm.streams.write_times import WRITE_TIMES_OFFSET, WriteTimes
-from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
     import asyncio

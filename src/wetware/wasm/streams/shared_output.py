@@ -22,9 +22,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from wetware.wasm.common.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 from wetware.wasm.limits import LINE_BUFFER_BYTES, OUTPUT_QUEUE_BYTES
 from wetware.wasm.streams.sinks import sink_for_descriptor
-from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE, FILETYPE_UNKNOWN
 
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker

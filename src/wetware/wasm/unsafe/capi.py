@@ -25,7 +25,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from wetware.errors import InternalError
-from wetware.wasm.engine_library import current_library, unusable_library_error
+from wetware.wasm.system.engine_library import current_library, unusable_library_error
 from wetware.wasm.unsafe.memory import Buffer, read_native
 
 if TYPE_CHECKING:

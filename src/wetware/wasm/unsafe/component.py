@@ -15,7 +15,7 @@ import struct
 from threading import get_ident
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Self
 
-from wetware.wasm.traps import trap
+from wetware.wasm.common.traps import trap
 from wetware.wasm.unsafe import capi
 from wetware.wasm.unsafe.memory import Buffer, native_reader, read_native, write_native
 from wetware.wasm.unsafe.store import POLLED_STORES, Store
@@ -31,9 +31,9 @@ from wetware.wasm.unsafe.values import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
+    from wetware.wasm.common.value_types import Signature, ValueType
     from wetware.wasm.unsafe.engine import Component, Module, NativeEngine
     from wetware.wasm.unsafe.values import Decoder, Encoder
-    from wetware.wasm.value_types import Signature, ValueType
 
 __all__ = [
     "AddressCallback",

@@ -14,10 +14,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common.value_types import FunctionType, Signature, ValueType, guest_type
 from wetware.wasm.unsafe import capi
 from wetware.wasm.unsafe.component import ComponentImports
 from wetware.wasm.unsafe.memory import Buffer
-from wetware.wasm.value_types import FunctionType, Signature, ValueType, guest_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -23,17 +23,17 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.process.reasons import Trapped
-from wetware.wasm.component.bytes_as_text import ASCII_PREFIX, HEX_PREFIX
-from wetware.wasm.traps import EndOfProcess, trap
+from wetware.wasm.common.bytes_as_text import ASCII_PREFIX, HEX_PREFIX
+from wetware.wasm.common.traps import EndOfProcess, trap
+from wetware.wasm.common.value_types import content_cost
 from wetware.wasm.unsafe import capi
 from wetware.wasm.unsafe.memory import read_native, write_native
-from wetware.wasm.value_types import content_cost
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
+    from wetware.wasm.common.value_types import ValueType
     from wetware.wasm.unsafe.store import Resources, Store
-    from wetware.wasm.value_types import ValueType
 
 __all__ = [
     "TooLongError",

@@ -30,8 +30,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
+from wetware.wasm.common import abi
+from wetware.wasm.files.listing import MAX_LISTING_BYTES
 
 __all__ = [
     "PATH_FUNCTIONS",

@@ -19,15 +19,15 @@ from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.hostcall import Attempt, host_function
+from wetware.wasm.common import abi
+from wetware.wasm.common.abi import MAX_TRANSFER_BYTES
+from wetware.wasm.common.traps import EndOfProcess
+from wetware.wasm.runtime.hostcall import Attempt, host_function
 from wetware.wasm.streams.channel import Listener, Writer
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES
 from wetware.wasm.wasi.poll import poll_oneoff
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import CoreCallback

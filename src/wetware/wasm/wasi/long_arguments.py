@@ -11,13 +11,13 @@ from functools import cache, partial
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
-from wetware.wasm.hostcall import Attempt, host_function
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
+from wetware.wasm.runtime.hostcall import Attempt, host_function
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import CoreCallback
 

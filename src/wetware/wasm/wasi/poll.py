@@ -10,10 +10,10 @@ import struct
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi import abi
+from wetware.wasm.common import abi
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["EVENT_LAYOUT", "NO_CLOCK", "REPORTED_WRITABLE_BYTES", "parse_subscriptions", "poll_oneoff"]
 

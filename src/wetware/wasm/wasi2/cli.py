@@ -8,16 +8,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
-from wetware.wasm.component.hostcall import ComponentFunction
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi.abi import FILETYPE_CHARACTER_DEVICE
+from wetware.wasm.common.abi import FILETYPE_CHARACTER_DEVICE
+from wetware.wasm.common.traps import EndOfProcess
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction
 from wetware.wasm.wasi2.io import OutputStream
 from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["ENVIRONMENT", "EXIT_FUNCTIONS", "STDERR", "STDIN", "STDOUT", "TERMINAL_FUNCTIONS"]
 

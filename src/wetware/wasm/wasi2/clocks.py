@@ -8,11 +8,11 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.hostcall import ComponentFunction, NoArgumentFunction
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction, NoArgumentFunction
 from wetware.wasm.wasi2.io import Deadline
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["MONOTONIC_CLOCK_FUNCTIONS", "WALL_CLOCK_FUNCTIONS", "wall_clock_now"]
 

@@ -5,23 +5,23 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
+from wetware.wasm.files.listing import DIRENT_HEADER
 from wetware.wasm.files.open_files import Descriptor
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import DIRENT_HEADER
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.pipe_streams import PipeInput, PipeOutput
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.files.open_files import Cursor
     from wetware.wasm.memory.host_memory import HostMemory
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
     from wetware.wasm.streams.waker import Waker
-    from wetware.wasm.wasi.setup import OpenDirectory
 
 __all__ = [
     "TYPE_NAMES",

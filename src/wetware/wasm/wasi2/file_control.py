@@ -6,7 +6,7 @@ Only libc can map a descriptor or a path to a WASI resource. So a guest passes a
     [PATH/]COMMAND_PREFIX COMMAND ARGUMENT...
 
 Without a path, the command applies to the descriptor itself. Numbers are hexadecimal. The senders are
-`guest/runner/file_control.py` and `component/libc_corrections.py`.
+`guest/runner/file_control.py` and `python/patches/libc_corrections.py`.
 
 Invariants:
 
@@ -24,16 +24,16 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NoReturn, cast
 
 from wetware.base.guest_protocol.process_calls import is_shared_offset
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import check_writable
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.local_time import local_time
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = [
     "COMMAND_PREFIX",

@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from blake3 import blake3
 
-from wetware.wasm.component.bytes_as_text import bytes_of, text_of
-from wetware.wasm.component.hostcall import ComponentFunction
+from wetware.wasm.common import abi
+from wetware.wasm.common.bytes_as_text import bytes_of, text_of
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.tree_permissions import check_entry, check_open
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction
 from wetware.wasm.wasi2 import file_control
 from wetware.wasm.wasi2.descriptors import (
     TYPE_NAMES,
@@ -43,8 +43,8 @@ from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.wasi2.io import InputStream
 
 __all__ = [

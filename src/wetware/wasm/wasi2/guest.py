@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.base.guest_protocol.snippet_request import STDIN_PATH
 from wetware.process.reasons import Exited, Limit
-from wetware.wasm.component.hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
-from wetware.wasm.deferred_warnings import print_warnings
+from wetware.wasm.common.abi import CHANNEL_DESCRIPTOR, EBADF
+from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
+from wetware.wasm.runtime.deferred_warnings import print_warnings
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.outputs import Capture
-from wetware.wasm.traps import EndOfProcess, trap
-from wetware.wasm.wasi.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.wasi.functions import errno_of, write_within_output_limit
 from wetware.wasm.wasi2.descriptors import granted_directories
 from wetware.wasm.wasi2.filesystem import Descriptor, file_identity_hash, tree_of
@@ -32,7 +32,7 @@ from wetware.wasm.wasi2.snippet_input import set_snippet_input
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = [
     "CHARACTER_BY_FLAG_BITS",

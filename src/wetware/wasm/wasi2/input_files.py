@@ -14,23 +14,23 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
-from wetware.wasm.buffers import CHUNK_BYTES, Chunks
-from wetware.wasm.component.hostcall import BLOCKED, Blocked
+from wetware.wasm.common import abi
+from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks
+from wetware.wasm.common.traps import trap
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.files.tree_storage import ENTRY_BYTES
-from wetware.wasm.traps import trap
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Sequence
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["put_file", "receive_files"]
 

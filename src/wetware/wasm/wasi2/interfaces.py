@@ -10,7 +10,7 @@ Invariants:
    host implements everything else: wasmtime's file functions need wasmtime's streams, and a guest that waits
    on one of those can be neither killed nor paused. wasmtime's HTTP would bypass the grants.
 4. Only Python interpreters may also import `THREADS_INTERFACE`. Those that do pass their resources as plain
-   numbers (`component/numbered_handles.py`).
+   numbers (`python/patches/numbered_handles.py`).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from wetware.wasm.wasi2.http import functions as http
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.wasm.component.hostcall import HostFunction
+    from wetware.wasm.runtime.typed_hostcall import HostFunction
 
 __all__ = [
     "INTERFACES",

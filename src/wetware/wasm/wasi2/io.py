@@ -21,15 +21,15 @@ import errno
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.wasm.component.bytes_as_text import bytes_of, text_of
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
-from wetware.wasm.traps import trap
+from wetware.wasm.common.bytes_as_text import bytes_of, text_of
+from wetware.wasm.common.traps import trap
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.wasi.functions import write_within_output_limit
 from wetware.wasm.wasi2.signatures import WRITE_PERMIT_BYTES
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.memory.host_memory import HostMemory
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
 

@@ -17,12 +17,12 @@ import threading
 from collections import Counter, deque
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi.abi import FILETYPE_SOCKET_STREAM
+from wetware.wasm.common.abi import FILETYPE_SOCKET_STREAM
 
 if TYPE_CHECKING:
     from ipaddress import IPv4Address, IPv6Address
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.waker import Waker
 
     Address = IPv4Address | IPv6Address

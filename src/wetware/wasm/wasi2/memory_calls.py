@@ -2,7 +2,7 @@
 
 The engine's conversion of arguments and results takes longer than most calls. Here, the guest passes only the
 address of a request (`REQUEST`), and results have the layout that libc expects from the ordinary functions.
-The guest's half is `component/libc_calls.py`.
+The guest's half is `python/patches/libc_calls.py`.
 
 Invariants:
 
@@ -24,12 +24,12 @@ import struct
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
-from wetware.wasm.component.hostcall import BLOCKED, guest_memory
+from wetware.wasm.common import abi
+from wetware.wasm.common.traps import trap
 from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.files.open_files import Descriptor
-from wetware.wasm.traps import trap
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, guest_memory
 from wetware.wasm.unsafe.memory import MemoryFaultError, Region
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import filesystem, io
 from wetware.wasm.wasi2.clocks import wall_clock_now
 from wetware.wasm.wasi2.signatures import (
@@ -41,8 +41,8 @@ from wetware.wasm.wasi2.signatures import (
 )
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_types import Stat
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.wasi2.descriptors import Entries
 
 __all__ = [

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.wasi2.guest import ready_events, schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["OBJECT_CALLS"]
 

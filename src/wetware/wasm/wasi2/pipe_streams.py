@@ -1,24 +1,24 @@
 """A component's streams for pipes (`files/pipes.py`).
 
 libc turns every stream error into EIO. The real error is left in `Descriptor.failed`, from which the wrappers
-of `read` and `write` fetch it (`component/libc_corrections.py`). The stream stays usable.
+of `read` and `write` fetch it (`python/patches/libc_corrections.py`). The stream stays usable.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.wasm.common import abi
+from wetware.wasm.common.traps import trap
 from wetware.wasm.files.file_types import EINTR, FileError
 from wetware.wasm.files.pipes import CAPACITY_BYTES
-from wetware.wasm.traps import trap
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.file_nodes import OpenFile
     from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.files.pipes import Pipes
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["PipeInput", "PipeOutput"]

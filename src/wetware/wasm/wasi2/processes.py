@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.files.file_types import EINTR
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction
 
 if TYPE_CHECKING:
-    from wetware.wasm.component.hostcall import Handler
+    from wetware.wasm.runtime.typed_hostcall import Handler
 
 __all__ = ["PROCESS_FUNCTIONS"]
 

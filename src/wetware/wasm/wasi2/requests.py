@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
+from wetware.wasm.common.abi import REQUEST_STREAM_KEY
+from wetware.wasm.common.traps import trap
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.streams.channel import Writer
-from wetware.wasm.traps import trap
-from wetware.wasm.wasi.abi import REQUEST_STREAM_KEY
 from wetware.wasm.wasi2.guest import (
     CHARACTER_BY_FLAG_BITS,
     ready_events,
@@ -19,7 +19,7 @@ from wetware.wasm.wasi2.guest import (
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES, WRITE_REFUSED
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["SERVE_FUNCTION"]
 

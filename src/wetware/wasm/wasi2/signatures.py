@@ -1,7 +1,7 @@
 """The table of host functions for components: every function's type, and the limits on its arguments.
 
 A component that imports one of these functions with another type is refused (`component/linkage.py`). A
-handler receives only values of its type, within the limits (`unsafe/values.py`). `wasi/abi.py` is the table
+handler receives only values of its type, within the limits (`unsafe/values.py`). `common/abi.py` is the table
 for core modules.
 
 Invariants:
@@ -18,9 +18,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES
-from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
-from wetware.wasm.value_types import (
+from wetware.wasm.common.value_types import (
     BOOL,
     MAX_CALL_BYTES,
     S32,
@@ -44,6 +42,8 @@ from wetware.wasm.value_types import (
     tuple_of,
     variant,
 )
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES
+from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.wasi2.http import signatures as http
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi2.io import InputStream
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["set_snippet_input", "standard_input"]
 

@@ -10,7 +10,7 @@ Invariants:
 4. A connection through the network is charged its whole receive buffer, which the peer can fill at any time,
    and as much of its send buffer as the process has written.
 5. libc turns every stream error into EIO, and cannot shut down a listener. Its wrappers fetch the real error
-   as the keep-alive count, and shut down with a special backlog (`component/libc_corrections.py`).
+   as the keep-alive count, and shut down with a special backlog (`python/patches/libc_corrections.py`).
 
 Source: `wasi:sockets@0.2.9` (github.com/WebAssembly/WASI, `wasip2/sockets`).
 """
@@ -22,16 +22,16 @@ from enum import Enum, auto
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.files.file_types import EINTR
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction
+from wetware.wasm.streams.network import ConnectionAttempt, Network
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.loopback import SocketError, loopback_of
-from wetware.wasm.wasi2.network import ConnectionAttempt, Network
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.memory.host_memory import HostMemory
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output

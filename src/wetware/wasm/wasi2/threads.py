@@ -1,6 +1,6 @@
 """`ww:guest/threads`: the host functions behind an interpreter's threads (`guest/runner/guest.wit`).
 
-Only Python interpreters may import this interface. `wasm/threads.py` schedules the threads.
+Only Python interpreters may import this interface. `wasm/runtime/threads.py` schedules the threads.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.wasm.component.hostcall import (
+from wetware.wasm.runtime.typed_hostcall import (
     BLOCKED,
     ComponentFunction,
     HostFunction,
@@ -19,8 +19,8 @@ from wetware.wasm.wasi2.clocks import FAR_FUTURE_NS
 from wetware.wasm.wasi2.memory_calls import confirm_memory_calls, perform_memory_call
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
-    from wetware.wasm.threads import Thread
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.threads import Thread
 
 __all__ = ["THREAD_FUNCTIONS"]
 

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session_Builder
     from wetware.services.blobs.fetch import BlobFetcher
     from wetware.serving.settings import Serve
-    from wetware.wasm.loading.cid import Cid
+    from wetware.wasm.binary.cid import Cid
     from wetware.work.node.package_programs import PackagePrograms
     from wetware.work.node.secret_store import SecretStore
 

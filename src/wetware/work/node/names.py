@@ -21,7 +21,7 @@ from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.outbound.grants import HTTP_GRANT
 from wetware.services.reuse_labels import label_with_grants
-from wetware.wasm.loading.module import DEFAULT_MAX_MODULE_BYTES
+from wetware.wasm.binary.module import DEFAULT_MAX_MODULE_BYTES
 from wetware.work.core.records import READ_ONLY_SUFFIX
 from wetware.work.node.named_objects import NamedObject
 from wetware.work.sessions import NodeSession

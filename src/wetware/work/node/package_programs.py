@@ -34,7 +34,7 @@ from wetware.sandbox.packages import build_program, cached_program_path, get_or_
 from wetware.services.blobs.core.access import Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.upload import Upload
-from wetware.wasm.loading.cid import Cid
+from wetware.wasm.binary.cid import Cid
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.data_package import (
     CORE_PACKAGES,

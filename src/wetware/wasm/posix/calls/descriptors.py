@@ -7,22 +7,22 @@ import struct
 import time
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.deferred_warnings import print_warnings
+from wetware.wasm.common import abi
+from wetware.wasm.common.abi import MAX_TRANSFER_BYTES, SUCCESS
 from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
 from wetware.wasm.files.limit_reports import report_limit
+from wetware.wasm.files.listing import Listing
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
 from wetware.wasm.posix.host_streams import is_keyboard
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.abi import MAX_TRANSFER_BYTES, SUCCESS
-from wetware.wasm.wasi.listing import Listing
+from wetware.wasm.runtime.deferred_warnings import print_warnings
 from wetware.wasm.wasi.poll import EVENT_LAYOUT, NO_CLOCK, REPORTED_WRITABLE_BYTES, parse_subscriptions
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_types import Stat
-    from wetware.wasm.hostcall import Attempt
     from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.runtime.hostcall import Attempt
 
 __all__ = ["HANDLERS", "encode_stat", "time_flags"]
 

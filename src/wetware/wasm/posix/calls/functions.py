@@ -16,17 +16,17 @@ import time
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.limit_reports import report_limit, report_once
-from wetware.wasm.hostcall import Attempt, host_function
 from wetware.wasm.posix.calls import descriptors, paths, processes, table
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.hostcall import Attempt, host_function
 from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
 from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.unsafe.store import CoreCallback
 
 __all__ = ["HANDLERS", "host_functions"]

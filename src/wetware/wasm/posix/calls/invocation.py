@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import EINTR, MAX_PATH_BYTES, FileError
+from wetware.wasm.files.listing import Listings
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.calls.table import WORKING_DIRECTORY
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import Listings
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.posix.process import Launch, SandboxProcess
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["Invocation", "directory", "signed"]
 

@@ -10,16 +10,16 @@ import contextlib
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.common import abi
+from wetware.wasm.common.abi import SUCCESS
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.calls.descriptors import encode_stat, time_flags
 from wetware.wasm.posix.calls.invocation import directory
 from wetware.wasm.posix.process_files import DIRECTORY
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.abi import SUCCESS
 
 if TYPE_CHECKING:
-    from wetware.wasm.hostcall import Attempt
     from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.runtime.hostcall import Attempt
 
 __all__ = ["HANDLERS", "preopen_directories"]
 

@@ -6,18 +6,18 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from wetware.process.reasons import Exited
+from wetware.wasm.common import abi
+from wetware.wasm.common.abi import SUCCESS
+from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.calls.invocation import signed
 from wetware.wasm.posix.calls.table import MAX_STRINGS, MAX_STRINGS_BYTES
 from wetware.wasm.posix.core.process_tree import ESRCH
 from wetware.wasm.posix.forked_memory import ForkedMemory
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.abi import SUCCESS
 
 if TYPE_CHECKING:
-    from wetware.wasm.hostcall import Attempt
     from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.runtime.hostcall import Attempt
 
 __all__ = ["HANDLERS"]
 

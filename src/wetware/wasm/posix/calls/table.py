@@ -1,6 +1,6 @@
 """The table of the `ww_posix` functions, and the check of a module against it.
 
-The table has the form of the one in `wasi/abi.py`. Its handlers document the functions.
+The table has the form of the one in `common/abi.py`. Its handlers document the functions.
 """
 
 from __future__ import annotations
@@ -8,10 +8,10 @@ from __future__ import annotations
 from typing import Final
 
 from wetware.base.records import record
-from wetware.wasm.loading.inspection import CoreModuleSummary, summarize
-from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable
-from wetware.wasm.loading.types import FuncType
+from wetware.wasm.binary.module import read_module
+from wetware.wasm.binary.types import FuncType
+from wetware.wasm.compiling.inspection import CoreModuleSummary, summarize
+from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable
 
 __all__ = [
     "CHILD_EXPORT",

@@ -16,9 +16,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.common.abi import EAGAIN, EINVAL, EPERM
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.core.signals import CATCHABLE, HARMLESS, MAX_SIGNAL, SIGCHLD, signal_set
-from wetware.wasm.wasi.abi import EAGAIN, EINVAL, EPERM
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

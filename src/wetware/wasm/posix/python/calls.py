@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.process_calls import Operation
 from wetware.errors import LocalError
-from wetware.wasm.component.hostcall import BLOCKED, Blocked
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
@@ -22,14 +22,14 @@ from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.python.ports import PassedPort, join_port, passed_port
 from wetware.wasm.posix.python.state import FIRST_SPARE_DESCRIPTOR, PythonState, signals_in, state_of
 from wetware.wasm.posix.python_child import linking_problem
-from wetware.wasm.wasi import abi
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.guest import schedule_wake_up_unless_expired
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process import SandboxProcess
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = [
     "control",

@@ -12,10 +12,10 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING
 
 from wetware.base.guest_protocol.process_calls import PASSED_PORT
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.descriptions import Description
-from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.loopback import loopback_of
 
 if TYPE_CHECKING:

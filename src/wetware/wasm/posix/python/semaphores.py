@@ -12,13 +12,13 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 from weakref import WeakSet, WeakValueDictionary
 
+from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
 
 __all__ = ["OpenSemaphores"]
 

@@ -17,10 +17,10 @@ from wetware.wasm.posix.python.semaphores import OpenSemaphores
 from wetware.wasm.posix.sandbox import process_of
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.python.program import PythonProgram
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
 

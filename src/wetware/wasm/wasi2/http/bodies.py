@@ -14,8 +14,8 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.guest_protocol.request_records import MAX_CHUNK_BYTES
-from wetware.wasm.component.hostcall import BLOCKED, Blocked
-from wetware.wasm.wasi.abi import FILETYPE_UNKNOWN
+from wetware.wasm.common.abi import FILETYPE_UNKNOWN
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.http.fields import FAILED, OK, Fields, Result
 from wetware.wasm.wasi2.io import InputStream, OutputStream
 from wetware.wasm.wasi2.signatures import WRITE_PERMIT_BYTES
@@ -23,7 +23,7 @@ from wetware.wasm.wasi2.signatures import WRITE_PERMIT_BYTES
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.waker import Waker
 
 ErrorCode = tuple[str, object]

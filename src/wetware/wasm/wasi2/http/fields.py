@@ -11,14 +11,14 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.traps import trap
+from wetware.wasm.common.traps import trap
 from wetware.wasm.wasi2.http.signatures import MAX_FIELD_BYTES, MAX_FIELDS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from wetware.wasm.caller import Caller
     from wetware.wasm.memory.host_memory import HostMemory
+    from wetware.wasm.runtime.caller import Caller
 
 Entry = tuple[str, bytes]
 Result = tuple[bool, object]

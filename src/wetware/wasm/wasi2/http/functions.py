@@ -5,7 +5,7 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.component.hostcall import ComponentFunction
+from wetware.wasm.runtime.typed_hostcall import ComponentFunction
 from wetware.wasm.wasi2.http.bodies import HttpError, IncomingBody, OutgoingBody
 from wetware.wasm.wasi2.http.fields import Fields, fields_from_list
 from wetware.wasm.wasi2.http.incoming import ServedRequest
@@ -14,7 +14,7 @@ from wetware.wasm.wasi2.http.outgoing import Exchange, send_request
 from wetware.wasm.wasi2.http.signatures import HTTP_METHODS
 
 if TYPE_CHECKING:
-    from wetware.wasm.component.hostcall import Handler
+    from wetware.wasm.runtime.typed_hostcall import Handler
 
 _CLASSES: Final[dict[str, type]] = {
     "fields": Fields,

@@ -18,15 +18,15 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.guest_protocol import request_records as records
 from wetware.process.reasons import Exited, ExitReason, Trapped
-from wetware.wasm.component.hostcall import BLOCKED, Blocked
-from wetware.wasm.traps import EndOfProcess
-from wetware.wasm.wasi.abi import FILETYPE_UNKNOWN, REQUEST_STREAM_KEY
+from wetware.wasm.common.abi import FILETYPE_UNKNOWN, REQUEST_STREAM_KEY
+from wetware.wasm.common.traps import EndOfProcess
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.http.bodies import CONNECTION_TERMINATED, ErrorCode, HttpError, IncomingBody
 from wetware.wasm.wasi2.http.fields import Fields
 from wetware.wasm.wasi2.http.messages import IncomingMessage, OutgoingMessage, method_case
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.channel import Writer
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.http.bodies import OutgoingBody

@@ -10,8 +10,8 @@ from wetware.wasm.wasi2.http.fields import FAILED, OK, TOKEN_PATTERN, Fields, Re
 from wetware.wasm.wasi2.http.signatures import METHODS
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
-    from wetware.wasm.wasi2.network import ConnectionAttempt
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.streams.network import ConnectionAttempt
 
 Case = tuple[str, str | None]
 """A method or a scheme: a standard one, or "other" with its text."""

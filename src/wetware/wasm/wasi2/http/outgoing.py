@@ -8,17 +8,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.request_records import MAX_CHUNK_BYTES
-from wetware.wasm.component.hostcall import BLOCKED, Blocked
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
+from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.http import exchange_records as records
 from wetware.wasm.wasi2.http.bodies import CONNECTION_TERMINATED, ErrorCode, Event, HttpError, IncomingBody
 from wetware.wasm.wasi2.http.fields import FAILED, Fields, Result
 from wetware.wasm.wasi2.http.messages import IncomingMessage, OutgoingMessage, RequestOptions
 
 if TYPE_CHECKING:
-    from wetware.wasm.caller import Caller
+    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.channel import Channel
-    from wetware.wasm.wasi2.network import ConnectionAttempt
+    from wetware.wasm.streams.network import ConnectionAttempt
 
 _EXCHANGE_BYTES: Final = records.MAX_RECORD_BYTES + MAX_CHUNK_BYTES
 """The charge for the records that have been read, but not yet handled."""

@@ -4,13 +4,23 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm import value_types as types
-from wetware.wasm.value_types import Signature, borrow, list_of, option, own, record, result, string, variant
+from wetware.wasm.common import value_types as types
+from wetware.wasm.common.value_types import (
+    Signature,
+    borrow,
+    list_of,
+    option,
+    own,
+    record,
+    result,
+    string,
+    variant,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.wasm.value_types import ValueType
+    from wetware.wasm.common.value_types import ValueType
 
 HANDLER_INTERFACE: Final = "wasi:http/incoming-handler"
 CLIENT_INTERFACE: Final = "wasi:http/outgoing-handler"

@@ -1,0 +1,1 @@
+"""Constants and plain types that every floor uses."""

@@ -1,0 +1,1 @@
+"""Inspects and compiles programs in confined processes, and caches the code."""

@@ -1,0 +1,1 @@
+"""The rewrites that are applied to a module before it is compiled."""

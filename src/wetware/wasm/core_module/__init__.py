@@ -1,0 +1,1 @@
+"""Plain WASI 0.1 modules as programs."""

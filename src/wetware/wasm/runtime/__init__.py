@@ -1,0 +1,1 @@
+"""One running guest: its engine, program, fiber, memories and host calls."""

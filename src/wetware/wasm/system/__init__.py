@@ -1,0 +1,1 @@
+"""Helper processes, their confinement, and the choice of wasmtime's library."""
