@@ -1,7 +1,7 @@
 """Keeps former import paths working: they return the moved module, with a `DeprecationWarning`.
 
 `MOVED_MODULES` lists every moved module that an earlier version documented, or whose classes its public API
-returned. `tests/compat` imports them all.
+returned or raised, because a pickle names a class by its module. `tests/compat` imports them all.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 __all__ = ["MOVED_MODULES", "install"]
 
 MOVED_MODULES: Final = {
+    "base.declared_fields": "base.values.declared_fields",
+    "base.private_directory": "base.system.private_directory",
     "capnp.exceptions": "capnp.rpc.exceptions",
     "capnp.membrane": "capnp.rpc.membrane",
     "capnp.vat": "capnp.rpc.vat",
@@ -52,8 +54,23 @@ MOVED_MODULES: Final = {
     "services.topic": "services.pubsub.topic",
     "services.work": "work",
     "services.work.secrets": "work.node.secret_store",
+    "spawn.call_errors": "spawn.calls.call_errors",
+    "spawn.exports": "spawn.calls.exports",
+    "spawn.host_objects": "spawn.calls.host_objects",
+    "spawn.typed": "spawn.calls.typed",
+    "wasm.component.index_spaces": "wasm.binary.index_spaces",
+    "wasm.engine": "wasm.runtime.engine",
+    "wasm.installation": "wasm.system.installation",
+    "wasm.loading.binary": "wasm.binary.cursor",
+    "wasm.loading.bytecode": "wasm.runtime.bytecode",
     "wasm.loading.cid": "wasm.binary.cid",
+    "wasm.loading.compiling": "wasm.compiling.processes",
+    "wasm.loading.instructions": "wasm.binary.instructions",
+    "wasm.loading.merging": "wasm.binary.merging",
+    "wasm.loading.module": "wasm.binary.module",
+    "wasm.loading.runnable": "wasm.compiling.runnable",
     "wasm.program": "wasm.runtime.program",
+    "wasm.sandbox_access": "wasm.posix.sandbox_access",
     "wasm.wasi.setup": "wasm.runtime.wasi_setup",
 }
 """Old path -> new path, both below `wetware`. The modules of a package move with it."""

@@ -9,7 +9,8 @@ import pytest
 from wetware import Limits, Node, leash
 from wetware.base.values import plain_data
 from wetware.host.direct_calls import DirectCalls
-from wetware.spawn.calls.host_objects import MAX_CONCURRENT_CALLS, exported
+from wetware.spawn.calls.host_objects import exported
+from wetware.spawn.calls.object_server import MAX_CONCURRENT_CALLS
 from wetware.spawn.calls.typed import bind
 
 GRANTS = {

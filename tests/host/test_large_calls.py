@@ -22,7 +22,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.host.direct_calls import DirectCalls
 from wetware.sandbox import session_streams, step_meter, step_runner
 from wetware.sandbox.replies import encode_inputs, encode_request
-from wetware.spawn.calls import host_objects
+from wetware.spawn.calls import object_server
 from wetware.spawn.calls.host_objects import exported
 
 
@@ -209,7 +209,7 @@ async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_return
             await asyncio.sleep(0.2)
         return await in_steps_for(call, work, size)
 
-    monkeypatch.setattr(host_objects, "in_steps_for", late)
+    monkeypatch.setattr(object_server, "in_steps_for", late)
     seen, source = [], UNAWAITED.format(padding=padding)
     spec = {"capabilities": {"save": save, "started": lambda _: None}}
     async with Node() as node, AsyncExitStack() as stack:

@@ -25,7 +25,7 @@ from wetware.sandbox import call_places
 from wetware.sandbox.call_places import WAITER, BlockedThread, CallPlace
 from wetware.sandbox.interpreter import Interpreter
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.calls import host_objects
+from wetware.spawn.calls import object_server
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
@@ -368,8 +368,8 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
 
 @ISOLATED_TOO
 def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, caplog):
-    monkeypatch.setattr(host_objects, "SLOW_CALL_SECONDS", -1)
-    host_objects._warn_of_blocking.cache_clear()
+    monkeypatch.setattr(object_server, "SLOW_CALL_SECONDS", -1)
+    object_server._warn_of_blocking.cache_clear()
     for call_in, count in ("node", 0), (None, 1), (None, 1):
         assert wetware.run("await where()", capabilities={"where": where}, call_in=call_in).ok
         assert caplog.text.count("where has blocked") == caplog.text.count('call_in="caller"') == count

@@ -32,7 +32,8 @@ from wetware.services.pubsub import capabilities as pubsub
 from wetware.services.pubsub.capabilities import PubSub
 from wetware.services.pubsub.packed_messages import unpack_messages
 from wetware.serving import websocket
-from wetware.spawn.calls import host_objects
+from wetware.spawn.calls import object_server
+from wetware.spawn.calls.host_objects import exported
 
 
 async def test_nested_namespaces_cannot_outgrow_a_name():
@@ -104,10 +105,10 @@ async def test_select_whose_cases_share_one_value_is_refused():
 
 async def test_arguments_of_a_waiting_host_call_stay_encoded(monkeypatch):
     decoded = []
-    monkeypatch.setattr(host_objects, "MAX_CONCURRENT_CALLS", 1)
+    monkeypatch.setattr(object_server, "MAX_CONCURRENT_CALLS", 1)
     monkeypatch.setattr(plain_data, "decode", lambda content: decoded.append(content) or ([], {}))
     gate = asyncio.Event()
-    server = host_objects.exported(gate.wait)
+    server = exported(gate.wait)
     calls = asyncio.gather(*[server.invoke("", b"[[],{}]", "") for _ in range(3)])
     await asyncio.sleep(0)
     assert len(decoded) == 1
@@ -126,14 +127,14 @@ def test_empty_websocket_messages_to_a_slow_client_are_limited(monkeypatch):
 
 
 async def test_host_calls_wait_in_order_while_decoded_arguments_are_large(monkeypatch):
-    monkeypatch.setattr(host_objects, "MAX_DECODED_BYTES", 200_000)
+    monkeypatch.setattr(object_server, "MAX_DECODED_BYTES", 200_000)
     started, gate = [], asyncio.Event()
 
     async def hold(number, _value):
         started.append(number)
         await gate.wait()
 
-    server = host_objects.exported(hold)
+    server = exported(hold)
     values = ["x" * 600_000, *[[[]] * 2000] * 3, None]
     calls = asyncio.gather(
         *[server.invoke("", plain_data.encode([each, {}]), "") for each in enumerate(values)]

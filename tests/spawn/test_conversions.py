@@ -27,7 +27,8 @@ from wetware.base.values.plain_data import decode, encode_converted
 from wetware.base.values.plain_steps import encode_or_copy
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallPlace
-from wetware.spawn.calls.host_objects import _reading, called_by, exported
+from wetware.spawn.calls.argument_reading import reading_arguments
+from wetware.spawn.calls.host_objects import called_by, exported
 from wetware.spawn.calls.typed import convert_value
 
 pydantic = pytest.importorskip("pydantic")
@@ -206,7 +207,7 @@ def test_invalid_or_costly_arguments_are_refused(value, hint, message):
 def test_built_size_covers_a_model_with_defaults():
     def take(order: Order): ...
 
-    ([order], _), size, _ = finish(_reading(take, b"[[{}],{}]", (), None))
+    ([order], _), size, _ = finish(reading_arguments(take, b"[[{}],{}]", (), None))
     assert size >= sum(map(sys.getsizeof, (order, vars(order), order.model_fields_set, order.codes)))
 
 

@@ -23,7 +23,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import DisconnectedError, UnimplementedError
 from wetware.schema.cluster_capnp import Signer
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.calls import host_objects
+from wetware.spawn.calls import object_server
 from wetware.spawn.calls.call_errors import builtin_error
 from wetware.spawn.calls.exports import encode_call
 from wetware.spawn.calls.handles import MAX_HANDLES, Conventions
@@ -253,7 +253,7 @@ async def test_object_that_a_keyed_call_returns_does_not_see_that_key():
         yield wetware.idempotency_key()
 
     def create():
-        return [exported(wetware.idempotency_key), host_objects.exported_generator(keys(), None)]
+        return [exported(wetware.idempotency_key), object_server.exported_generator(keys(), None)]
 
     class Keyed(HostObject.Server):
         async def call(self, *, context, **params):
@@ -404,7 +404,7 @@ async def test_replies_of_a_callers_handle_are_checked_like_its_arguments():
     def keep(callback: Proxy):
         kept.append(callback)
 
-    await proxy(keep)(lambda: "x" * host_objects.MAX_ARGUMENT_BYTES)
+    await proxy(keep)(lambda: "x" * object_server.MAX_ARGUMENT_BYTES)
     with pytest.raises(RemoteError, match="the result is larger than"):
         await kept[0]()
 
@@ -642,8 +642,8 @@ class Mailbox:
 
 
 async def test_host_warns_of_stalled_calls_and_has_an_option_for_more(monkeypatch, caplog):
-    monkeypatch.setattr(host_objects, "STALL_SECONDS", 0)
-    host_objects._warn_of_stall.cache_clear()
+    monkeypatch.setattr(object_server, "STALL_SECONDS", 0)
+    object_server._warn_of_stall.cache_clear()
     wide = proxy(Mailbox(), max_concurrent_calls=101)
     assert await asyncio.gather(*(wide.get() for _ in range(100)), wide.put(100)) == [*range(100), None]
     assert caplog.text == ""

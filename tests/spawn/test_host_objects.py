@@ -225,7 +225,7 @@ async def test_worker_runs_blocking_methods_side_by_side_with_their_keys():
 
 
 async def test_cancelled_calls_do_not_pile_up_behind_a_workers_threads(monkeypatch):
-    monkeypatch.setattr("wetware.spawn.calls.host_objects.MAX_CONCURRENT_CALLS", 1)
+    monkeypatch.setattr("wetware.spawn.calls.object_server.MAX_CONCURRENT_CALLS", 1)
     release = threading.Event()
     worker = exported(release.wait, call_in="thread")
     try:

@@ -33,8 +33,7 @@ def isolation_fixture(other_mode):
 
 
 def _set_default(patch, mode):
-    from wetware.agents import options
-    from wetware.sandbox import run
+    from wetware.sandbox import run, session_defaults
     from wetware.sandbox.interpreter import Interpreter
 
     def run_in_mode(node, source, spec, on_start, original=run._run):
@@ -45,4 +44,4 @@ def _set_default(patch, mode):
 
     patch.setattr(run, "_run", run_in_mode)
     patch.setattr(Interpreter, "__init__", create_in_mode)
-    patch.setattr(options, "DEFAULT_ISOLATION", "shared")  # the other mode of agents' sessions
+    patch.setattr(session_defaults, "DEFAULT_ISOLATION", "shared")  # the other mode of agents' sessions

@@ -14,7 +14,7 @@ import asyncio
 import logging
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, Self, TypedDict, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from wetware.agents.answers import describe_failure, encodable, truncate_middle
 from wetware.agents.options import (
@@ -22,8 +22,6 @@ from wetware.agents.options import (
     describe_sandbox,
     limits_of_single_run,
     run_spec_of,
-    step_limits_of,
-    with_default_isolation,
     with_defaults,
 )
 from wetware.base.uninterrupted import uninterrupted
@@ -36,6 +34,8 @@ from wetware.sandbox.old_guests import install_ahead_source
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
+from wetware.sandbox.session_defaults import step_limits_of, with_default_isolation
+from wetware.sandbox.steps import StepInput, with_last_line, with_notice
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -57,16 +57,6 @@ _log = logging.getLogger(__name__)
 DEFAULT_IDLE_SECONDS: Final = 3600.0
 
 
-class StepInput(TypedDict, total=False):
-    """The arguments of a step besides its source; see `Interpreter.run`."""
-
-    stdin: str | bytes
-    values: Mapping[str, object] | None
-    files: Mapping[str, bytes | str] | None
-    timeout: float | str | None
-    on_output: Callable[[str], object] | None
-
-
 @dataclass(frozen=True, slots=True)
 class Step:
     """The outcome of a step.
@@ -86,21 +76,9 @@ class Step:
         return with_notice(self.result, self.notice)
 
 
-def with_notice(result: Result, notice: str) -> Result:
-    """Return a result with a notice at the end of its standard error."""
-    return _with_last_line(result, notice and f"{notice}\n")
-
-
 def _refuse_typed(spec: SessionSpec) -> None:
     if spec.get("typed"):
         raise LocalError("an agent's session does not support `typed`: use a `Sandbox` with `capabilities`")
-
-
-def _with_last_line(result: Result, line: str) -> Result:
-    if not line:
-        return result
-    lines = filter(None, (result.stderr_bytes.rstrip(), encodable(line).encode()))
-    return replaced(result, stderr_bytes=b"\n".join(lines))
 
 
 class AsyncSession:
@@ -254,12 +232,12 @@ class AsyncSession:
         await python.recover()
         ended = None if python.life.restarts == restarts else python.last_exit
         if not result.ok:
-            result = _with_last_line(result, calls.report())
+            result = with_last_line(result, calls.report())
         is_killed = (
             (ended is not None or not python.alive) and result.exit_code is None and result.error is None
         )
         if is_killed and (granted := ", ".join(self._spec.get("capabilities") or ())):  # their log is lost
-            result = _with_last_line(result, f"note: calls of these may have already run: {granted}\n")
+            result = with_last_line(result, f"note: calls of these may have already run: {granted}\n")
         losses = sorted(
             python.losses, key=lambda each: (not each.is_warning and each.number > before, each.is_warning)
         )

@@ -12,10 +12,10 @@ import math
 from typing import TYPE_CHECKING, Final, Literal, TypeVar, cast, overload
 
 from wetware.agents.frameworks import requires_extra
-from wetware.agents.options import DEFAULT_ISOLATION
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit
+from wetware.sandbox.session_defaults import DEFAULT_ISOLATION
 from wetware.spawn.spec import IsolationMode
 
 with requires_extra("inspect"):

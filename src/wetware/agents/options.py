@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, cast
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.base.distribution.unavailable_packages import ALTERNATIVES
@@ -16,6 +16,7 @@ from wetware.capnp.runtime import Server
 from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
 from wetware.sandbox.interpreter import InterpreterSpec
 from wetware.sandbox.run import RunSpec, with_default_limits
+from wetware.sandbox.session_defaults import step_limits_of
 from wetware.spawn.calls.host_objects import exported, exported_method_names
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of
@@ -27,10 +28,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.spawner import Spawner
 
 __all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
-__all__ += ["step_limits_of", "with_default_isolation", "with_defaults"]
-
-DEFAULT_ISOLATION: Final = "auto"
-"""A model that has read a web page may write hostile code."""
+__all__ += ["with_defaults"]
 
 
 class SessionSpec(InterpreterSpec, total=False):
@@ -49,21 +47,6 @@ def run_spec_of(spec: SessionSpec) -> RunSpec:
     """Return the options without those that only a session has."""
     own = SessionSpec.__optional_keys__ - RunSpec.__optional_keys__
     return cast("RunSpec", {name: given for name, given in spec.items() if name not in own})
-
-
-def step_limits_of(spec: SessionSpec) -> Limits:
-    """Return the limits of each step, with the default deadline of an agent's session."""
-    step = Limits.of(spec.get("step_limits"))
-    if step.deadline is not None:
-        return step
-    return Limits.of({**step.given, "deadline": AGENT_STEP_SECONDS + (step.cpu or 0)})
-
-
-def with_default_isolation(spec: SessionSpec) -> SessionSpec:
-    """Return the options with `DEFAULT_ISOLATION`, unless they have a mode, or a label that implies one."""
-    if spec.get("isolation") is not None or spec.get("isolation_label"):
-        return spec
-    return {**spec, "isolation": DEFAULT_ISOLATION}
 
 
 def with_defaults(spec: SessionSpec, node: Spawner) -> SessionSpec:

@@ -15,12 +15,12 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 
-    from wetware.agents.async_session import StepInput
     from wetware.agents.options import SessionSpec
     from wetware.node import Node
     from wetware.sandbox.commands import CommandInput
     from wetware.sandbox.files import Files
     from wetware.sandbox.result import Result
+    from wetware.sandbox.steps import StepInput
 
 __all__ = ["MAX_PROMPT_CHARACTERS", "Session", "describe_failure", "format_result", "told", "truncate_middle"]
 

@@ -5,7 +5,7 @@ Invariants:
 1. A tool runs where `call_in` says (`sandbox/call_places.py`), in a copy of the context of the step's caller.
    An async tool is cancelled with its call.
 2. The model learns of wrong arguments, and of the errors that are meant for it. Others are only logged
-   (`spawn/calls/host_objects.py`).
+   (`spawn/calls/error_replies.py`).
 3. A function is called before its arguments are judged, because it may accept more than it declares.
    Only pydantic's constraints and hidden arguments (`hidden_arguments.py`) are checked first.
 4. The images in the arguments of all running calls have at most `MAX_IMAGE_PIXELS` pixels.
@@ -37,7 +37,8 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
-from wetware.spawn.calls.host_objects import REPORTED_ERRORS, run_in_context
+from wetware.spawn.calls.callers import run_in_context
+from wetware.spawn.calls.error_replies import REPORTED_ERRORS
 from wetware.spawn.calls.typed import check_not_fixed
 
 if TYPE_CHECKING:

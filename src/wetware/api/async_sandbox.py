@@ -12,7 +12,6 @@ from contextlib import AsyncExitStack, nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, Never, Self, TypeVar, Unpack, cast
 
-from wetware.agents.async_session import StepInput, with_notice
 from wetware.api.backends import Backend, KeptBackend, SessionBackend
 from wetware.api.handles import AsyncCommands, SandboxFiles
 from wetware.api.placement import Cluster, Placement
@@ -27,6 +26,7 @@ from wetware.sandbox.function_calls import call_function
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
+from wetware.sandbox.steps import StepInput, with_notice
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -14,21 +14,19 @@ import time
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
 
-from wetware.agents.options import step_limits_of, with_default_isolation
 from wetware.errors import LocalError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
+from wetware.sandbox.session_defaults import step_limits_of, with_default_isolation
 from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.sandbox.typed_runs import typed_request, typed_result
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from wetware.agents.async_session import StepInput
-    from wetware.agents.options import SessionSpec
     from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.typed_values.envelope import Typed
     from wetware.client.remote import RemoteNode
@@ -40,6 +38,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.files import Files
     from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
     from wetware.sandbox.result import Result
+    from wetware.sandbox.steps import StepInput
     from wetware.schema.sandbox_capnp import Ports
 
 __all__ = ["Backend", "KeptBackend", "SessionBackend"]
@@ -110,7 +109,7 @@ class SessionBackend:
         spec: InterpreterSpec,
     ) -> Self:
         """Start or resume a session, with the defaults of an agent's."""
-        given = with_default_isolation(cast("SessionSpec", {**spec}))
+        given = with_default_isolation(spec.copy())
         given["step_limits"], given["call_in"] = step_limits_of(given), spec.get("call_in") or "caller"
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
         python = node.interpreter(idle=idle, keep=name, expires=expires, **cast("InterpreterSpec", given))

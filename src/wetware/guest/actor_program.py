@@ -20,7 +20,8 @@ from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.spawn.actors import IN_ACTOR
-from wetware.spawn.calls.host_objects import EXIT_HANDLERS, exported
+from wetware.spawn.calls.error_replies import EXIT_HANDLERS
+from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.typed import bind
 
 if TYPE_CHECKING:

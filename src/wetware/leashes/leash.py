@@ -69,12 +69,8 @@ from wetware.spawn.calls.error_messages import shown_message
 from wetware.spawn.calls.exports import LocalExports, Proxy
 from wetware.spawn.calls.generators import CLOSE, NEXT_ITEM
 from wetware.spawn.calls.handles import HAS_HANDLES, description_of, placing, take_places
-from wetware.spawn.calls.host_objects import (
-    MAX_ARGUMENT_BYTES,
-    MAX_DECODED_BYTES,
-    as_capability,
-    exported_method_names,
-)
+from wetware.spawn.calls.host_objects import as_capability, exported_method_names
+from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES, MAX_DECODED_BYTES
 from wetware.spawn.calls.typed import converting_arguments, with_built_size
 
 if TYPE_CHECKING:

@@ -30,10 +30,11 @@ if TYPE_CHECKING:
 
     from mcp.server.mcpserver import MCPServer
 
-    from wetware.agents.async_session import Step, StepInput
+    from wetware.agents.async_session import Step
     from wetware.agents.options import SessionSpec
     from wetware.client.remote import RemoteNode
     from wetware.node import Node
+    from wetware.sandbox.steps import StepInput
 
 __all__ = ["MAX_SESSIONS", "server"]
 

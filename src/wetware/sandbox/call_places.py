@@ -138,7 +138,7 @@ class _StepTagger(Membrane):
 
 
 class _Step:
-    """Calls the functions of one step. It implements `Caller` (`spawn/calls/host_objects.py`)."""
+    """Calls the functions of one step. It implements `Caller` (`spawn/calls/callers.py`)."""
 
     def __init__(
         self,

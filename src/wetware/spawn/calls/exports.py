@@ -42,7 +42,8 @@ from wetware.spawn.calls.handles import (
     receiving_handles,
     split_handles,
 )
-from wetware.spawn.calls.host_objects import exported, exported_generator
+from wetware.spawn.calls.host_objects import exported
+from wetware.spawn.calls.object_server import exported_generator
 from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.calls.received_values import receiving
 from wetware.spawn.calls.typed import converting_each

@@ -29,7 +29,7 @@ from wetware.services.capstore.server import CapStoreServer
 from wetware.services.capstore.shared_names import WORKER_STOPPING
 from wetware.services.capstore.store import store_of
 from wetware.spawn.calls.handles import take_places
-from wetware.spawn.calls.host_objects import MAX_ARGUMENT_BYTES
+from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
 from wetware.work.core.waiting import WaitingError
 
 if TYPE_CHECKING:

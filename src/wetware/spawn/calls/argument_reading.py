@@ -1,0 +1,58 @@
+"""Decodes the arguments of a call in steps, and checks them against the function's type hints."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.base.in_guest import IS_GUEST
+from wetware.base.typed_values.calls import take_shape, unpacking_arguments
+from wetware.base.values.plain_steps import SMALL_BYTES, decoding
+from wetware.capnp.client import Client
+from wetware.spawn.calls.decoded_arguments import measuring
+from wetware.spawn.calls.handles import NEEDS_HINT, Conventions, Unclaimed, receiving_handles, take_places
+from wetware.spawn.calls.typed import converting_arguments, with_built_size
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from wetware.base.steps import Steps
+    from wetware.base.typed_values.envelope import Packed
+    from wetware.spawn.calls.typed import Arguments
+
+__all__ = ["reading_arguments", "reading_typed_arguments"]
+
+_ARRIVAL_BYTES: Final = 512
+
+
+def reading_arguments(
+    function: Callable[..., Any],
+    arguments: bytes | memoryview,
+    handles: Sequence[Client],
+    conventions: Callable[..., Conventions],
+) -> Steps[tuple[Arguments, int, bool]]:
+    """Return a call's checked arguments, their memory beyond their message, and whether it is typed."""
+    sent = yield from decoding(arguments)
+    size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
+    packed = take_shape(sent)
+    unclaimed: list[Unclaimed] = []
+    if (places := take_places(sent)) is not None:
+        inherited = conventions(is_typed=packed is not None)
+        yield from receiving_handles(sent, places, handles, inherited, None if IS_GUEST else unclaimed)
+    converted, built = (
+        yield from reading_typed_arguments(function, packed)
+        if packed
+        else with_built_size(converting_arguments(function, sent))
+    )
+    if not all(each.is_claimed for each in unclaimed):
+        raise TypeError(f"the host's function does not take a handle there: its parameter {NEEDS_HINT}")
+    built += len(unclaimed) * _ARRIVAL_BYTES
+    return converted, max(0, size + built - len(arguments)), packed is not None
+
+
+def reading_typed_arguments(function: Callable[..., object], packed: Packed) -> Steps[tuple[Arguments, int]]:
+    """Return the checked arguments of a typed call, and the memory of the values that were built."""
+    if getattr(function, "refuses_typed", False) is True:
+        raise TypeError("this function takes only plain data: call it without `typed`")
+    sent, unpacked = yield from unpacking_arguments(packed)
+    converted, built = yield from with_built_size(converting_arguments(function, sent))
+    return converted, unpacked + built

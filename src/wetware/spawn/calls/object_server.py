@@ -1,0 +1,390 @@
+"""The RPC server behind an exported function or object (`host_objects.py`): the path of one call.
+
+Invariants:
+
+1. Arguments are checked against the signature and its type hints before the call (`argument_reading.py`).
+2. An exception reaches the caller only as far as `error_replies.py` or the object's listed errors allow.
+3. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
+   arguments are valid, even if the function then fails.
+4. The arguments of a call are limited to `MAX_ARGUMENT_BYTES` bytes. In a host, calls to an object wait while
+   `MAX_CONCURRENT_CALLS` are running, or while the decoded arguments of the running ones exceed
+   `MAX_DECODED_BYTES`. Those arguments are charged to their senders (`decoded_arguments.py`). A guest has its
+   own limits instead.
+5. Large arguments are decoded and checked in steps, at their sender's cost. Meanwhile, later calls to the
+   same object wait, and so do that sender's calls to other exported objects.
+6. So it is with a large result. It is copied first, because the host's code could change it.
+7. A result exports only its handles (`handles.py`), or itself if it is a generator. They inherit the place of
+   their calls and the listed exceptions.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+import sys
+from collections.abc import Mapping
+from contextlib import ExitStack, closing, nullcontext
+from contextvars import ContextVar, copy_context
+from functools import lru_cache, partial
+from time import monotonic
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
+
+from wetware.base.allowance import UsageLimiter
+from wetware.base.in_guest import IS_GUEST
+from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
+from wetware.base.typed_values.calls import take_shape
+from wetware.base.typed_values.packing import pack
+from wetware.base.values import plain_data
+from wetware.base.values.plain_steps import SMALL_BYTES, encode_or_copy
+from wetware.base.values.plain_values import to_sendable
+from wetware.capnp.client import Client, hook_of, resolved
+from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.core.local import LocalCap
+from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
+from wetware.capnp.runtime import Server
+from wetware.errors import LimitError, LocalError
+from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.calls.argument_reading import reading_arguments, reading_typed_arguments
+from wetware.spawn.calls.call_errors import fields_of
+from wetware.spawn.calls.callers import Caller, ThreadCaller, run_in_context
+from wetware.spawn.calls.decoded_arguments import DecodedArguments
+from wetware.spawn.calls.error_messages import shown_message
+from wetware.spawn.calls.error_replies import EXIT_HANDLERS, error_for_guest, error_reply
+from wetware.spawn.calls.generators import CLOSE, GENERATOR_TYPES, GeneratorSource
+from wetware.spawn.calls.handles import HAS_HANDLES, Conventions, capabilities_of, split_handles
+from wetware.spawn.calls.typed import are_exact_arguments, converting_arguments, signature_and_hints
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Collection, Coroutine, Sequence
+
+    from wetware.base.steps import Steps
+    from wetware.base.values.declared_fields import Declared
+    from wetware.capnp.wire.message_reader import Sender
+
+__all__ = [
+    "IDEMPOTENCY_KEY",
+    "MAX_ARGUMENT_BYTES",
+    "MAX_CONCURRENT_CALLS",
+    "MAX_DECODED_BYTES",
+    "ExportedObject",
+    "exported_generator",
+]
+
+MAX_CONCURRENT_CALLS: Final = 64
+MAX_ARGUMENT_BYTES: Final = 4 << 20
+"""The maximum size in bytes of one call's arguments, encoded as plain data."""
+MAX_DECODED_BYTES: Final = sys.maxsize if IS_GUEST else 64 << 20
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
+SLOW_CALL_SECONDS: Final = 0.2
+"""The time for which a function may block the event loop without a warning."""
+STALL_SECONDS: Final = 5.0
+"""The time for which a call may wait for an object's other calls without a warning."""
+_OLD_CALLERS_MESSAGE: Final = "the function has run, but its result has a handle, which needs wetware 0.4"
+_clock: Final[Callable[[], float]] = float if IS_GUEST else monotonic  # a guest blocks only itself
+
+_T = TypeVar("_T")
+_log = logging.getLogger("wetware.spawn.host_objects")  # its released name
+IDEMPOTENCY_KEY: Final[ContextVar[str]] = ContextVar("idempotency_key", default="")
+"""The key of the call that is being handled; see `idempotency_key`."""
+
+
+def exported_generator(
+    generator: object, declared: Declared | None, errors: tuple[type[Exception], ...] = ()
+) -> ExportedObject:
+    """Turn a generator into the capability behind a `Stream`. See `GeneratorSource` for `declared`."""
+    source = GeneratorSource(generator, declared)
+    made = ExportedObject(source.methods(), ())
+    made.errors = errors
+    made.source = source
+    made.share_slots(asyncio.Semaphore(1))  # a running generator cannot be resumed or closed
+    return made
+
+
+class _Heritage(NamedTuple):
+    """What the handles that an object sends inherit from it. A reference to the object would be a cycle."""
+
+    errors: tuple[type[Exception], ...]
+    threads: ThreadCaller | None
+    caller: Callable[[], Caller] | None
+
+    def adopt(self, held: Client | Server) -> Client | Server:
+        if isinstance(held, ExportedObject) and (self.errors or self.threads):
+            # A copy, because the object may have been granted elsewhere, with other options.
+            heir = ExportedObject(dict(held.functions), held.allowances, None, held.threads)
+            heir.take_options_of(held)
+            heir.share_slots(held._semaphore)  # noqa: SLF001 - of this file
+            held = heir
+        behind = held if isinstance(held, ExportedObject) else _behind_leashes(held)
+        if behind is not None:
+            behind.threads = behind.threads or self.threads
+            behind.errors += tuple(kind for kind in self.errors if kind not in behind.errors)
+        return held if self.caller is None else self.caller().adopt(held)
+
+
+def _behind_leashes(held: Client | Server) -> ExportedObject | None:
+    """Return the exported object of this program that a leash wraps, if any."""
+    from wetware.capnp.rpc.membrane import unwrap_membranes  # most guests never need it
+
+    hook = resolved(hook_of(held)) if isinstance(held, Client) else None
+    end = unwrap_membranes(hook) if isinstance(hook, Cap) else None
+    is_wrapped = isinstance(end, LocalCap) and end is not hook
+    server = cast("LocalCap", end).server if is_wrapped else None
+    return server if isinstance(server, ExportedObject) else None
+
+
+class ExportedObject(HostObject_Server):
+    """The RPC server for an exported object or function. A function is served as a method named "".
+
+    Attributes:
+        errors: The listed exception classes.
+        source: The generator, if this object is behind a stream.
+    """
+
+    __slots__ = (
+        *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots"),
+        *("allowances", "errors", "source", "threads"),
+    )
+
+    HANDOFF = True
+    _handle_kind = "object"
+
+    def __init__(
+        self,
+        methods: dict[str, Callable[..., Any]],
+        allowances: Collection[UsageLimiter],
+        caller: Callable[[], Caller] | None = None,
+        threads: ThreadCaller | None = None,
+    ) -> None:
+        self._caller, self.threads = caller, threads
+        self._methods = methods
+        self.allowances = allowances
+        self._context = copy_context()
+        # In an actor, the call that would wake the waiting ones could never start.
+        self._semaphore = asyncio.Semaphore(sys.maxsize if IS_GUEST else MAX_CONCURRENT_CALLS)
+        self._shares_slots = False
+        self._decoded: DecodedArguments | None = None  # most objects never get a large call
+        self.errors: tuple[type[Exception], ...] = ()
+        self.source: GeneratorSource | None = None
+
+    def share_slots(self, slots: asyncio.Semaphore) -> None:
+        """Bound the running calls of this object and of its later copies together."""
+        self._semaphore = slots
+        self._shares_slots = True
+
+    def take_options_of(self, original: ExportedObject) -> None:
+        """Make this object a copy of another one, apart from its methods and the place of their calls."""
+        self.errors = original.errors
+        self.source = original.source
+        if original._shares_slots:
+            self.share_slots(original._semaphore)
+
+    def _describe_handle(self) -> list[object]:
+        return ["object" if self.source is None else "stream"]
+
+    def released(self) -> None:
+        if self.source is not None and self.source.must_close:
+            self.source.must_close = False  # the end of the next call releases this object again
+            # As a call, so that the generator's `finally` runs where its other code has run.
+            HostObject(hook_of(self)).call(method=CLOSE, arguments=b"[[],{}]")
+
+    @property
+    def functions(self) -> Mapping[str, Callable[..., Any]]:
+        """The exported methods, by name."""
+        return self._methods
+
+    async def call(
+        self, *, method: str, arguments: Any, number: str, handles: Sequence[Client] = (), context: Any
+    ) -> Any:
+        if (caller := getattr(context, "tag", None)) is not None and self._caller is None:
+            # With this object's own limits, one run's waiting calls would hold up all other runs.
+            return await caller.view_of(self).call(
+                method=method, arguments=arguments, number=number, handles=handles, context=context
+            )
+        return await self.in_own_context(self.invoke(method, arguments, number, context, handles))
+
+    def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
+        """Run `handler` in a copy of the `contextvars` context of its `Caller`, or else of the export.
+
+        A handler otherwise inherits the context of some earlier call, and would see that caller's variables.
+        """
+        context = self._context if self._caller is None else self._caller().context
+        return run_in_context(handler, context.copy())
+
+    async def invoke(
+        self, method: str, arguments: Any, number: str, call: object = None, handles: Sequence[Client] = ()
+    ) -> Any:
+        """Call a method in the current context, and return the fields of the reply."""
+        function = self._methods.get(method)
+        if function is None:
+            known = ", ".join(sorted(filter(None, self._methods))) or "none"
+            return error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
+        if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
+            return error_reply(ValueError(f"the arguments are larger than {limit} bytes as JSON"))
+        sender: Sender | None = getattr(call, "sender", None)
+        caller, has_started, has_run = self.threads if self._caller is None else self._caller(), False, False
+        # Before decoding, which can multiply the size of a call by 40.
+        await (self._wait_for_slot(function, call) if self._semaphore.locked() else self._semaphore.acquire())
+        is_typed = False
+        try:
+            try:
+                declaration = signature_and_hints(function)
+                held, size = self._decoded, 0
+                must_wait = (QUEUES and Place.is_taken(sender)) or (
+                    held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
+                )
+                if must_wait or len(arguments) > SMALL_BYTES or handles:
+                    steps = reading_arguments(
+                        function, arguments, handles, partial(self._conventions, sender=sender)
+                    )
+                    (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
+                else:
+                    args, kwargs = sent = plain_data.decode(bytes(arguments))
+                    packed = take_shape(sent) if kwargs else None
+                    is_typed = packed is not None
+                    if packed is not None and packed.shape is not None:
+                        typed = reading_typed_arguments(function, packed)
+                        (args, kwargs), size = await self._read(typed, len(arguments), call, must_wait)
+                    elif not are_exact_arguments(declaration, args, kwargs):
+                        converting = converting_arguments(function, (args, kwargs))
+                        args, kwargs = await self._read(converting, len(arguments), call, must_wait)
+                for allowance in self.allowances:
+                    allowance.consume(method)
+            except LimitError as error:
+                return error_reply(PermissionError(str(error)))
+            except (TypeError, ValueError) as error:
+                return error_reply(TypeError(shown_message(error)))
+            has_started = True
+            # An object that a job's call has created would otherwise see that key in all its own calls.
+            if number or (self.source is None and IDEMPOTENCY_KEY.get()):
+                IDEMPOTENCY_KEY.set(number)
+            if caller is None:
+                started, result = _clock(), function(*args, **kwargs)
+                if _clock() - started > SLOW_CALL_SECONDS:
+                    _warn_of_blocking(getattr(getattr(function, "func", function), "__qualname__", method))
+            elif isinstance(caller, ThreadCaller):
+                with ExitStack() as charge:
+                    charge.enter_context(self._held_arguments().holding(size, sender))
+                    result = await caller.call(partial(function, *args, **kwargs), charge)
+            else:
+                result = caller.call(partial(function, *args, **kwargs))
+            if inspect.isawaitable(result):
+                if size:
+                    with self._held_arguments().holding(size, sender):
+                        result = await result
+                else:
+                    result = await result
+            has_run = True
+            if type(result) in _SCALAR_TYPES:
+                return {"result": plain_data.encode_converted(result)}
+            declared = declaration.result if self.source is None else self.source.declared
+            fields: dict[str, object] = {}
+            try:
+                if is_typed:
+                    copied = encode_or_copy(pack(result, declared).sealed(), is_converted=True)
+                else:
+                    copied = encode_or_copy(result, declared)
+            except LocalError:  # only then is it worth looking for handles
+                if getattr(function, "refuses_typed", False) is True:
+                    raise
+                if isinstance(result, GENERATOR_TYPES):
+                    result = exported_generator(result, declared)
+                copied, sent = await self._extended("", result, declared, is_typed=is_typed)
+                fields = {"raised": HAS_HANDLES, "message": _OLD_CALLERS_MESSAGE, "handles": sent}
+            del args, kwargs, result  # only the copy is charged
+            fields["result"] = copied if isinstance(copied, bytes) else await self._encode(copied, call)
+            return fields  # noqa: TRY300 - encoding can fail too
+        except Exception as error:  # noqa: BLE001 - the function may raise anything
+            call_in = getattr(caller or getattr(function, "__self__", None), "call_in", None)  # or of `Tools`
+            if has_started and not has_run and isinstance(error, self.errors):
+                try:
+                    return await self._listed_error_reply(error, call, is_typed=is_typed)
+                except Exception as problem:  # noqa: BLE001 - so may the exception's fields
+                    return error_reply(error_for_guest(problem, call_in, has_started=True, has_run=True))
+            return error_reply(error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
+        except SystemExit as end:
+            for handler in EXIT_HANDLERS:
+                handler(end)
+            raise
+        finally:
+            self._semaphore.release()
+
+    async def _wait_for_slot(self, function: object, call: object) -> None:
+        """Wait until fewer calls are running, and warn if that takes long."""
+        name = getattr(function, "__qualname__", "a function")
+        timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_of_stall, name)
+        if self.source is not None:  # a read may wait for any time, and so may the next one
+            timer.cancel()
+        try:
+            # The calls that hold the semaphore may only be waiting behind a large one.
+            with postponing_cancellation(call) if QUEUES else nullcontext():
+                await self._semaphore.acquire()
+        finally:
+            timer.cancel()
+
+    def _conventions(self, *, is_typed: bool, sender: Sender | None = None) -> Conventions:
+        heritage = _Heritage(self.errors, self.threads, self._caller)
+        return Conventions(
+            typed=is_typed or None,
+            errors=self.errors,
+            adopt=heritage.adopt if any(heritage) else None,
+            max_reply_bytes=sys.maxsize if IS_GUEST else MAX_ARGUMENT_BYTES,
+            sender=sender,
+        )
+
+    async def _extended(
+        self, name: str, value: object, declared: Declared | None, *, is_typed: bool
+    ) -> tuple[bytes | tuple[Steps[bytes], int], list[Client | Server]]:
+        """Return `encode_or_copy` of an extended reply (`host_object.capnp`), and its capabilities."""
+        converted = pack(value, declared).sealed() if is_typed else to_sendable(value, declared=declared)
+        plain, places, handles = split_handles([name, converted])
+        copied = encode_or_copy([*plain, places], is_converted=True)
+        return copied, await capabilities_of(handles, self._conventions(is_typed=is_typed))
+
+    async def _listed_error_reply(self, error: Exception, call: object, *, is_typed: bool) -> object:
+        kind = next(base for base in type(error).__mro__ if base in self.errors)
+        fields, shows_message = fields_of(error, kind, is_typed=is_typed)
+        copied, handles = await self._extended(kind.__name__, fields, None, is_typed=is_typed)
+        result = copied if isinstance(copied, bytes) else await self._encode(copied, call)
+        reply = error_reply(error) | ({} if shows_message else {"message": kind.__name__})
+        return {**reply, "result": result, "handles": handles}
+
+    async def _encode(self, copied: tuple[Steps[bytes], int], call: object) -> bytes:
+        """Encode the copy of a large result in steps, at the caller's cost."""
+        sender: Sender | None = getattr(call, "sender", None)
+        with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
+            return await in_steps_for(call, *copied)
+
+    def _held_arguments(self) -> DecodedArguments:
+        self._decoded = self._decoded or DecodedArguments()
+        return self._decoded
+
+    async def _read(self, steps: Steps[_T], size: int, call: object, must_wait: object) -> _T:
+        """Read a call's arguments: at once if they are few and no call is ahead, otherwise in its turn."""
+        if not must_wait:
+            try:
+                return briefly(steps)
+            except UnfinishedError:
+                pass
+        with closing(Place(getattr(call, "sender", None))) as place, postponing_cancellation(call):
+            async with self._held_arguments().turn(MAX_DECODED_BYTES, place):
+                return await in_steps_for(call, steps, size)
+
+
+@lru_cache(1024)  # once for each function
+def _warn_of_blocking(name: str) -> None:
+    _log.warning(
+        "the host function %s has blocked the node's event loop, and so all other runs: pass "
+        'call_in="caller" to the run or session, or call_in="thread" to `exported`, or make it async',
+        name,
+    )
+
+
+@lru_cache(1024)  # once for each function
+def _warn_of_stall(name: str) -> None:
+    _log.warning(
+        "a call of the host function %s has waited for %g s, because its object runs too many calls. If "
+        "those wait for a later call, they never end: pass a higher max_concurrent_calls to `exported`",
+        name,
+        STALL_SECONDS,
+    )
