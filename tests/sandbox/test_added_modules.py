@@ -580,7 +580,7 @@ async def test_outage_of_the_store_during_a_link_keeps_the_variables(tmp_path, m
         return await original(*arguments)
 
     target = (
-        (paid_links, "with_new_modules") if begins == "before the move" else (SessionOwner, "_move_to_linked")
+        (paid_links, "with_new_modules") if begins == "before the move" else (SessionOwner, "move_to_linked")
     )
     original = getattr(*target)
     async with kept_cluster(tmp_path) as cluster:

@@ -78,4 +78,4 @@ async def test_files_of_a_request_reach_the_node_before_its_reply(node):
     async with node.interpreter(keep="s", isolation="process") as python:
         for name in "abc":
             await python.run("1", files={name: "never opened"})
-            assert name in [each.name for each in (await python._owner._files.snapshot()).files.walk()]
+            assert name in [each.name for each in (await python._owner.changed_files()).files.walk()]

@@ -12,7 +12,7 @@ import logging
 import math
 import time
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack
 
 from wetware.errors import LocalError, WetwareError
 from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
@@ -112,7 +112,7 @@ class SessionBackend:
         given = with_default_isolation(spec.copy())
         given["step_limits"], given["call_in"] = step_limits_of(given), spec.get("call_in") or "caller"
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
-        python = node.interpreter(idle=idle, keep=name, expires=expires, **cast("InterpreterSpec", given))
+        python = node.interpreter(idle=idle, keep=name, expires=expires, **given)
         directory = (spec.get("env") or {}).get("PWD", "")
         python.modes = {
             "inline_figures": True,

@@ -13,20 +13,25 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
-from wetware.errors import ClosedError, LimitError
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import BrokenError, ClosedError, LimitError, SandboxBusyError, WetwareError
+from wetware.process.reasons import Exited
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.sandbox.session.place import Place
+    from wetware.sandbox.session.requests import Requests
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
     from wetware.sandbox.snapshots.saved import SavedSession
 
-__all__ = ["Link", "LinkWait", "ModuleLinks", "StillCompilingError"]
+__all__ = ["Link", "LinkWait", "LinkedSession", "ModuleLinks", "StillCompilingError", "link_modules"]
 
 MAX_LINKS: Final = 100
 NOTICE_SECONDS: Final = 1.0
+_MAX_ATTEMPTS: Final = 3
 _REPEAT_SECONDS: Final = 10.0
 """The least wait for a link whose code is cached by now. With a short timeout, none would ever succeed."""
 
@@ -100,3 +105,59 @@ class ModuleLinks:
             self._count -= 1
             return None
         return Link(before, linked, connections)
+
+
+class LinkedSession(Protocol):
+    """The part of `SessionOwner` that linking needs. Only the owner replaces the process."""
+
+    links: ModuleLinks
+    lock: asyncio.Lock
+    place: Place
+    requests: Requests
+
+    @property
+    def running(self) -> RunningInterpreter:
+        """The current process, which may have died. Raises `ClosedError` if there is none."""
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the session has a live process."""
+
+    async def move_to_linked(self, link: Link, /) -> None:
+        """Replace the process by one with the modules; or else by one without them, and raise."""
+
+
+async def link_modules(session: LinkedSession, wait: LinkWait) -> None:
+    """Continue a session in a process that has the newly installed native modules. The caller has the turn.
+
+    If that is impossible, the session keeps its state, and usually still runs. This then raises
+    `StillCompilingError`, `WetwareError` or `OSError`.
+    """
+    running = session.running
+    limits = running.limits.whole
+    if {limits.total_cpu, limits.deadline} != {None}:
+        raise BrokenError("a new process would reset the session's limits `total_cpu` and `deadline`")
+    for _ in range(_MAX_ATTEMPTS):
+        for command in session.requests.commands():
+            raise SandboxBusyError(
+                f"the command with pid {command.pid} is still running: wait for it, or stop it"
+            )
+        link = await session.links.link(running, wait)  # this can take a minute, and delays no request
+        if link is None:
+            return
+        async with session.lock, running.undisturbed():
+            if not session.is_running or session.running is not running:
+                raise ClosedError("the interpreter has ended meanwhile")
+            if running.connections_made == link.connections:  # otherwise the files may have changed
+                await _confirm(session.place)
+                await uninterrupted(session.move_to_linked(link))
+                return
+    raise SandboxBusyError("commands or file transfers keep using its files: wait for them")
+
+
+async def _confirm(place: Place) -> None:
+    """Raise if the place would neither let a new process start, nor store the variables."""
+    try:
+        await place.confirm(Exited(0))
+    except WetwareError as error:
+        raise SandboxBusyError(f"it cannot be saved now ({error}): wait for its store") from None

@@ -10,6 +10,7 @@ Invariants:
 2. No request begins while a save holds `lock`, so nothing changes between the last save and the end.
 3. A session that cannot be saved keeps running.
 4. The files of an ended process go to the place, or else to a new process, and each end gives one loss.
+   `file_state.py` lists where they can be meanwhile.
 
 Tests: `tests/sandbox/test_simulated_sessions.py`, `tests/kept/test_simulated_sandboxes.py`.
 """
@@ -31,12 +32,22 @@ from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.old_guests import PACKAGES_SOURCE
 from wetware.sandbox.result import Result, replaced
 from wetware.sandbox.result_values import plain_field
+from wetware.sandbox.session.file_state import (
+    FileState,
+    InTransit,
+    Starting,
+    Tracked,
+    Untracked,
+    after_save,
+    differs_from_last_save,
+    latest_files,
+)
 from wetware.sandbox.session.launcher import Launched, Origin
-from wetware.sandbox.session.module_links import Link, LinkWait, ModuleLinks
+from wetware.sandbox.session.module_links import Link, ModuleLinks
 from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
 from wetware.sandbox.session.step_parts import Follow, finish_step, unfollowed
-from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, kept_in
+from wetware.sandbox.snapshots.saved import SavedSession, kept_in
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
@@ -47,7 +58,6 @@ if TYPE_CHECKING:
 __all__ = ["SessionOwner"]
 
 _MAX_ERROR_LENGTH: Final = 300
-_MAX_LINK_ATTEMPTS: Final = 3
 
 _log = logging.getLogger("wetware.sandbox")
 
@@ -65,6 +75,7 @@ class SessionOwner:
     Attributes:
         requests: The requests in progress.
         last_exit: Why a process last had to be replaced.
+        links: The links of native modules into the current interpreter.
     """
 
     def __init__(
@@ -82,16 +93,13 @@ class SessionOwner:
         self.lock = lock
         self.requests = Requests(life, commands, self.set_timer)
         self.last_exit: ExitReason | None = None
+        self.links = ModuleLinks()
         self._launch = launch
         self._background = background
         self._timer: asyncio.TimerHandle | None = None
         self._running: RunningInterpreter | None = None
         self._former_exit: ExitReason | None = None  # of the last process, while there is none
-        self._files: CurrentFiles | None = None
-        self._initial: SavedSession | None = None  # has the files until the process has them
-        self._is_start_stored = True  # False while the place lacks the files that the process began with
-        self._links = ModuleLinks()
-        self._in_transit: SavedSession | None = None  # from a process's end for a link until the next start
+        self._files: FileState = Untracked()
 
     @property
     def running(self) -> RunningInterpreter:
@@ -136,10 +144,9 @@ class SessionOwner:
             await running.close()
             raise
         # An unnamed session that crashes twice while it resumes starts empty, or it might never run again.
-        self._initial = None if self.life.has_crashed and self._is_pause(start) else start
-        self._files = self._in_transit = None
-        self._links = ModuleLinks()
-        self._is_start_stored = is_stored
+        is_dropped = self.life.has_crashed and self._is_pause(start)
+        self._files = Starting(start=None if is_dropped else start, is_start_stored=is_stored)
+        self.links = ModuleLinks()
         self._running = running
         running.listener = self
         running.steps.before_interrupt = self.place.wait_until_thawed
@@ -150,18 +157,18 @@ class SessionOwner:
             await self._let_go(Then.CLOSE)
 
     def _is_pause(self, start: SavedSession | None) -> bool:
-        """Return whether a state is no save, so that no later crash brings its variables back."""
+        """Return whether a state was only kept for a pause, so that no crash brings its variables back."""
         return self.life.saving is Saving.NEVER and start is not None and start.has_memory
 
     async def on_started(self, running: RunningInterpreter) -> None:
         """Give the process the session's files, and make them outlive it. See `Listener`."""
-        start = self._initial
+        start = self._start()
         if not self.life.needs_files and (start is None or start.has_memory):
-            self._initial = None
+            self._forget_start()
             return
         await uninterrupted(self._keep_files(running))
         if running.steps.ended is None:
-            await self.place.attach_files(self._files)
+            await self.place.attach_files(self._files.current if isinstance(self._files, Tracked) else None)
         if (
             running.steps.ended is None
             and start is not None
@@ -170,20 +177,32 @@ class SessionOwner:
             await running.wait_for_files()  # or restoring them could make each short step time out
 
     async def _keep_files(self, running: RunningInterpreter) -> None:
-        start = self._initial
-        files = self._files
+        """Have the node mirror the files of a process, if it can."""
+        if isinstance(self._files, Tracked):
+            return
+        start = self._start()
         try:
-            files = files or await running.keep_files(None if self._is_pause(start) else start)
+            current = await running.keep_files(None if self._is_pause(start) else start)
         except WetwareError:  # it has ended, its node is too old, or this client may not save sessions
             if running.steps.ended is not None:  # it has run no code, so the next one can have the same start
                 return
             if start is not None and not start.has_memory:
-                self._initial = None  # every later process would refuse these files too
+                self._forget_start()  # every later process would refuse these files too
                 await running.steps.end(Killed())  # or its empty files could be saved in their place
                 raise
-        if running is self._running:  # otherwise its successor still needs `_initial`
-            self._files = files
-            self._initial = None
+            if running is self._running:
+                self._forget_start()
+        else:
+            if running is self._running:  # otherwise the state belongs to its successor
+                is_stored = isinstance(self._files, Starting) and self._files.is_start_stored
+                self._files = Tracked(current=current, is_start_stored=is_stored)
+
+    def _start(self) -> SavedSession | None:
+        return self._files.start if isinstance(self._files, Starting) else None
+
+    def _forget_start(self) -> None:
+        if isinstance(self._files, Starting):
+            self._files = Untracked()
 
     def on_losses(self, losses: list[Loss]) -> None:
         """See `Listener`."""
@@ -207,7 +226,7 @@ class SessionOwner:
             if is_outdated and (has_turn or not self.requests.snippets):
                 await uninterrupted(self.sleep_if_unused())  # if it fails, an import says why
             # A snippet that has yet to return must get the loss, and it may be waiting for this request.
-            may_recover = self.life.survives_crashes or self._in_transit is not None
+            may_recover = self.life.survives_crashes or self._is_in_transit()
             if self.has_died and may_recover and not self.running.is_busy:
                 await uninterrupted(self._recover())
             if self.life.state is State.ASLEEP:
@@ -253,47 +272,11 @@ class SessionOwner:
             on_output(text)
         return replaced(result, reason=Exited(1), stderr_bytes=result.stderr_bytes + text.encode())
 
-    # --- new native modules
-    async def link_modules(self, wait: LinkWait) -> None:
-        """Continue in a process that has the newly installed native modules. The caller has the turn.
-
-        If that is impossible, the session keeps its state, and usually still runs. This then raises
-        `StillCompilingError`, `WetwareError` or `OSError`.
-        """
-        running = self.running
-        limits = running.limits.whole
-        if {limits.total_cpu, limits.deadline} != {None}:
-            raise BrokenError("a new process would reset the session's limits `total_cpu` and `deadline`")
-        for _ in range(_MAX_LINK_ATTEMPTS):
-            for command in self.requests.commands():
-                raise SandboxBusyError(
-                    f"the command with pid {command.pid} is still running: wait for it, or stop it"
-                )
-            link = await self._links.link(running, wait)  # this can take a minute, and delays no request
-            if link is None:
-                return
-            async with self.lock, running.undisturbed():
-                if running is not self._running or not self.is_running:
-                    raise ClosedError("the interpreter has ended meanwhile")
-                if running.connections_made == link.connections:  # otherwise the files may have changed
-                    await self._confirm_place()
-                    await uninterrupted(self._move_to_linked(link))
-                    return
-        raise SandboxBusyError("commands or file transfers keep using its files: wait for them")
-
-    async def _confirm_place(self) -> None:
-        """Raise if the place would neither let a new process start, nor store the variables."""
-        try:
-            await self.place.confirm(Exited(0))
-        except WetwareError as error:
-            raise SandboxBusyError(f"it cannot be saved now ({error}): wait for its store") from None
-
-    async def _move_to_linked(self, link: Link) -> None:
-        """Replace the process by one with the modules; or else by one without them, and raise."""
+    # --- moving to a new process
+    async def move_to_linked(self, link: Link) -> None:
+        """See `LinkedSession`."""
         former = self.running
-        self._files = None
-        self._initial = self._in_transit = link.before  # which `close` then saves
-        self._is_start_stored = False
+        self._files = InTransit(link.before)  # which `close` then saves
         await former.close()  # first, because two processes cannot share a writable directory
         try:
             await self._take_over(Origin(link.linked, has_new_modules=True))
@@ -301,18 +284,21 @@ class SessionOwner:
             await self._move_back()
             raise
 
+    def _is_in_transit(self) -> bool:
+        return isinstance(self._files, InTransit)
+
     async def _move_back(self) -> None:
         """Give the state in transit, if any, to a new process, or else to the place. This can be repeated."""
-        before = self._in_transit
-        if before is None:
+        if not isinstance(self._files, InTransit):
             return
+        before = self._files.start
         if self.place.is_lost:
             await self._continue_with(self.life.loss_of("it has lost its name in a move", None), Then.RESET)
             return
         try:
             await self._take_over(Origin(before))
         except (WetwareError, OSError):
-            if self._in_transit is None or self.place.is_lost:
+            if not self._is_in_transit() or self.place.is_lost:
                 raise
             save = self.life.begin_save(time.monotonic())
             async with self._saving():
@@ -323,9 +309,9 @@ class SessionOwner:
 
     async def _take_over(self, origin: Origin) -> None:
         former = self.running
-        links = self._links
+        links = self.links
         await self._start_from(origin, is_stored=False)
-        self._links = links
+        self.links = links
         former.successor = self.running
         await self.running.start_up()  # until then, a node that stops would not save it
 
@@ -344,7 +330,7 @@ class SessionOwner:
             ):
                 return "it was resumed without its `packages`: open it with them again"
             await self._keep_files(running)
-            if self._files is None:
+            if not isinstance(self._files, Tracked):
                 return "its files cannot be kept: use a `python` command"
             await running.steps.end_for_restart()
         with self._logging_failure():  # the snippet has run, and must get its result
@@ -383,13 +369,13 @@ class SessionOwner:
         await self.place.wait_for_upload()
         if not self.has_died:
             return
-        if self._in_transit is not None:
+        if self._is_in_transit():
             await self._move_back()
             return
         if not (self.life.survives_crashes or is_requested):
             if self.life.needs_files:  # the session has ended, but its name's next user gets them
                 await self._store_files(await self._last_files())
-            self._files = self._initial = None
+            self._files = Untracked()
             return
         self.last_exit = reason = self.ended
         cause = f"its interpreter was {reason}" if isinstance(reason, Killed) else f"it {reason}"
@@ -407,7 +393,7 @@ class SessionOwner:
     async def _last_files(self) -> SavedSession | None:
         """Return the files of a process that has ended, or None if they are lost."""
         try:
-            return await self._current_files()
+            return await latest_files(self._files)
         except WetwareError as error:
             _log.warning("%s has lost its latest files: %s", self.place, error)
             return None
@@ -437,7 +423,8 @@ class SessionOwner:
         if running is not None:
             self._former_exit = running.steps.ended or Killed()
         # Reference cycles keep this object until a full garbage collection, and these hold much memory.
-        self._running = self._files = self._initial = self._in_transit = None
+        self._running = None
+        self._files = Untracked()
         self.set_timer()
         try:
             await self.place.release(then)
@@ -556,7 +543,7 @@ class SessionOwner:
         """Save and return the files, with the variables of the last save, whatever the code is doing."""
         begun = time.monotonic()
         async with self._saving():
-            files = await self._current_files()
+            files = await latest_files(self._files)
             if self._is_unsaved(files):
                 self.life.note_change(begun)
                 await self._store(files, Then.RUN, None)
@@ -568,19 +555,16 @@ class SessionOwner:
             async with self._saving():
                 await self._store(files, then, None)
 
-    async def _current_files(self) -> SavedSession | None:
-        return self._initial if self._files is None else await self._files.snapshot()
-
     async def changed_files(self) -> SavedSession | None:
         """Return the current files with the variables of the last save, or None if that has these files."""
-        files = await self._current_files()
+        files = await latest_files(self._files)
         return files if self._is_unsaved(files) else None
 
     def _is_unsaved(self, files: SavedSession | None) -> bool:
+        if files is None:
+            return False
         # Other places need even unchanged files: memory has no others, and a name shows a crash by them.
-        if files is None or not (self.life.saving is Saving.CHECKPOINTS and self._is_start_stored):
-            return files is not None
-        return self._files is not None and not self._files.is_saved(files)
+        return self.life.saving is not Saving.CHECKPOINTS or differs_from_last_save(self._files, files)
 
     async def _store(self, snapshot: SavedSession | None, then: Then, save: Save | None) -> None:
         await self.place.store(snapshot, then, save)
@@ -589,9 +573,7 @@ class SessionOwner:
 
     def mark_saved(self, snapshot: SavedSession) -> None:
         """Record that the place has this snapshot of the current process."""
-        self._is_start_stored = True
-        if self._files is not None:
-            self._files.mark_saved(snapshot)
+        self._files = after_save(self._files, snapshot)
 
     @contextlib.asynccontextmanager
     async def _saving(self) -> AsyncIterator[None]:
@@ -661,7 +643,7 @@ class SessionOwner:
 
     async def _expire(self) -> None:
         """Drop an idle session that has no durable place. If it survives crashes, it continues empty."""
-        self._files = self._initial = None
+        self._files = Untracked()
         if self.life.state is State.AWAKE:
             await self.running.steps.end(Limit("idle", self.life.idle, self.life.idle))
         elif self.life.survives_crashes:

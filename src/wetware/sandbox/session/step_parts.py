@@ -19,14 +19,13 @@ from wetware.process.reasons import Limit
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import UnreadFiles, unread_files
 from wetware.sandbox.run import apply_output_limit
-from wetware.sandbox.session.module_links import LinkWait, StillCompilingError
+from wetware.sandbox.session.module_links import LinkedSession, LinkWait, StillCompilingError, link_modules
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.base.guest_protocol.snippet_request import Request
     from wetware.sandbox.result import Result
-    from wetware.sandbox.session.owner import SessionOwner
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
 
 __all__ = ["Follow", "finish_step", "unfollowed"]
@@ -53,7 +52,7 @@ def unfollowed(_running: RunningInterpreter, _earlier: Result | None) -> Abstrac
 
 
 async def finish_step(
-    owner: SessionOwner,
+    owner: LinkedSession,
     running: RunningInterpreter,
     result: Result,
     request: Request,
@@ -106,10 +105,10 @@ def _is_paused(running: RunningInterpreter, result: Result) -> bool:
     return result.ok and "paused" in running.steps.streams.reply
 
 
-async def _link(owner: SessionOwner, wait: LinkWait) -> Request:
+async def _link(owner: LinkedSession, wait: LinkWait) -> Request:
     """Link the new modules. If that fails, return the fields that tell the guest why."""
     try:
-        await owner.link_modules(wait)
+        await link_modules(owner, wait)
     except StillCompilingError:
         return {"is_compiling": True}
     except (WetwareError, OSError) as error:
