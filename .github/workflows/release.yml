@@ -1,4 +1,4 @@
-# On a tag such as v0.4.0: builds and checks the release, and publishes it in this repository.
+# On a tag such as v0.5.0: builds and checks the release, and publishes it in this repository.
 # Started by hand, it publishes nothing. CONTRIBUTING.md describes the commands, and the optional upload to PyPI.
 name: release
 

@@ -83,7 +83,7 @@ __all__ = [
     "run",
 ]
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 _MODULE_BY_NAME = {
     "Actor": "spawn.actors",

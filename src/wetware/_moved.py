@@ -56,6 +56,7 @@ MOVED_MODULES: Final = {
     "services.work.secrets": "work.node.secret_store",
     "spawn.call_errors": "spawn.calls.call_errors",
     "spawn.exports": "spawn.calls.exports",
+    "spawn.handles": "spawn.calls.handles",
     "spawn.host_objects": "spawn.calls.host_objects",
     "spawn.typed": "spawn.calls.typed",
     "wasm.component.index_spaces": "wasm.binary.index_spaces",

@@ -32,7 +32,7 @@ from wetware.work.node.grants import _SessionAccess
 
 NEXT_VERSION = CURRENT_VERSION._replace(minor=CURRENT_VERSION.minor + 1)
 OUTDATED = "ww.version=0.1.0"
-REMEDIES = "upgrade all nodes to 0.3.0 first, or stop all nodes, once their kept sandboxes are saved"
+REMEDIES = "upgrade all nodes to 0.4.0 first, or stop all nodes, once their kept sandboxes are saved"
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_builds_before_the_release_are_told_from_it(meta, reach, expected):
     assert str(version_of(meta.split(), reach.value)) == expected
 
 
-@pytest.mark.parametrize(("minor", "outdated"), [(2, True), (3, False)])
+@pytest.mark.parametrize(("minor", "outdated"), [(2, True), (3, True), (4, False)])
 def test_member_holds_back_only_later_features_even_if_it_is_outdated(minor, outdated):
     beat = Heartbeat(Mock(text="anna"), 1, 1, meta=(f"ww.version=0.{minor}.0",), reach=Reach.DIRECT)
     assert is_outdated(beat) == outdated
@@ -213,12 +213,12 @@ async def test_record_of_any_kind_is_refused_if_the_cluster_lacks_its_version(tm
 
 
 async def test_outdated_member_hides_no_node_of_the_previous_release(monkeypatch):
-    rows = [Mock(peer=each, version=each, commit="", is_outdated=False) for each in ("0.3.0", "0.4.0")]
+    rows = [Mock(peer=each, version=each, commit="", is_outdated=False) for each in ("0.4.0", "0.5.0")]
     health = Mock(node_name="node-{}".format)
     health.fleet.rows, health.fleet.client.unaccepted_members = rows, AsyncMock(return_value=["stranger"])
     monkeypatch.setattr(NodeRow, "of", lambda peer: Mock(peer=peer, is_outdated=True))
     _, found, remedy = await CLUSTER_CHECKS["node versions"](health)
-    assert ("node-0.3.0" in found, "stranger" in remedy) == (True, True)
+    assert ("node-0.4.0" in found, "stranger" in remedy) == (True, True)
 
 
 @pytest.mark.slow
