@@ -1,4 +1,4 @@
-"""Detects whether this installation has compiled modules (`compiled_modules.py`) or runs them as Python."""
+"""Detects whether the modules of `build_hooks/compiled_modules.py` are compiled, or run as Python."""
 
 from __future__ import annotations
 

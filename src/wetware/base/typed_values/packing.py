@@ -3,7 +3,7 @@
 Invariants:
 
 1. Only the listed classes are sent, and none of their subclasses, except records and enums.
-2. Only the fields that would be sent without the option are sent (`declared_fields.py`).
+2. Only the fields that would be sent without the option are sent (`base/values/declared_fields.py`).
 3. The plain data shares no list or dictionary with the value, unless that contains a `Packed`.
 """
 

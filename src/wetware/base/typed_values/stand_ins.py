@@ -16,7 +16,7 @@ __all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name", "unset_keys"]
 
 
 class StandIn:
-    """The base class by which `plain_values.py` recognizes these values."""
+    """The base class by which `base/values/plain_values.py` recognizes these values."""
 
     __slots__ = ()
 

@@ -1,4 +1,4 @@
-"""Decodes and encodes large plain data in steps (`steps.py`), with the results of `plain_data.py`.
+"""Decodes and encodes large plain data in steps (`base/steps.py`), with the results of `plain_data.py`.
 
 Python's JSON codec cannot be interrupted, so it gets only small parts. This module joins them.
 

@@ -1,4 +1,4 @@
-"""The guest's end of the stream that carries web requests and responses (`request_records.py`).
+"""The guest's end of the stream of web requests and responses (`guest_protocol/request_records.py`).
 
 The guest's event loop drives the stream.
 

@@ -1,4 +1,4 @@
-"""Recognizes a guest's requests for TLS (`tls_protocol.py`). Each announcement is valid once."""
+"""Recognizes a guest's TLS requests (`guest_protocol/tls_protocol.py`). Each announcement is valid once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The child process that compiles modules, one at a time. `compiling.py` starts and controls it.
+"""The child process that compiles modules, one at a time. `processes.py` starts and controls it.
 
 Compilation can take minutes and gigabytes and cannot be interrupted, so it runs where it can be killed.
 

@@ -5,8 +5,8 @@ Invariants:
 1. An entry's name hashes all its inputs (`entry_key`), so a different program, engine or machine never finds
    it.
 2. Entries are native code, so one is used only if its keyed BLAKE3 MAC matches. The key is a per-user secret
-   in this directory, which is checked at startup (`private_directory.py`). Files have mode 0600. Only this
-   class writes there: the directory cannot be granted to programs (`base/system/private_paths.py`).
+   in this directory, which is checked at startup (`base/system/private_directory.py`). Files have mode 0600.
+   Only this class writes there: the directory cannot be granted to programs (`base/system/private_paths.py`).
 3. Entries are written by rename and removed by unlink, never truncated, because a running process may have
    them mapped. Any number of processes may share the directory; the last writer of an entry wins.
 4. A corrupt entry is removed with a warning, and counts as a miss. The cache never causes a failure: a

@@ -81,7 +81,7 @@ class ExportCalls:
         self._reply = b""
 
     def begin_next(self, fiber: Guest, store: Store) -> int | None:
-        """Reply to the call that has finished, and begin the next. This is an `Attempt` (`hostcall.py`)."""
+        """Reply to the finished call, and begin the next. This is an `Attempt` (`runtime/hostcall.py`)."""
         if self._current is not None:
             self._finish(fiber, store, *self._current)
         if self._reply:

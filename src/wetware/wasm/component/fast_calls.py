@@ -3,9 +3,9 @@
 The engine's C API turns each byte of a `list<u8>` into a 32-byte value, and a record into several
 allocations. A string, or a tuple of numbers, is passed in one piece. So the component calls such functions
 under other types (`FAST_VARIANTS`), which are added to the types of the imported instances. Bytes are passed
-as text (`bytes_as_text.py`), and a record result as the words of its memory layout. Small modules appended to
-the component convert between the two forms. Their functions replace the originals in the table through which
-the component calls the host:
+as text (`common/bytes_as_text.py`), and a record result as the words of its memory layout. Small modules
+appended to the component convert between the two forms. Their functions replace the originals in the table
+through which the component calls the host:
 
     (core instance $buffer (instantiate $memory))
     (alias export $streams "ww-read" (func $read))

@@ -3,8 +3,8 @@
 Invariants:
 
 1. Each number maps to one object and its resource type. `get` checks both, because an interpreter with
-   threads passes these numbers directly (`numbered_handles.py`). For other components, the engine checks them
-   first.
+   threads passes these numbers directly (`python/patches/numbered_handles.py`). For other components, the
+   engine checks them first.
 2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`. It is charged
    `HANDLE_BYTES` for the largest number that it has held, because the tables do not shrink.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object

@@ -51,7 +51,7 @@ class Linkage:
     Args:
         engine: The engine whose modules are linked.
         inline: Whether host functions make their first attempt in the callback (invariant 4 of
-            `hostcall.py`).
+            `runtime/hostcall.py`).
     """
 
     def __init__(self, engine: Engine, *, inline: bool = False) -> None:

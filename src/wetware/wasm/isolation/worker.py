@@ -1,6 +1,6 @@
 """The worker's main loop, which runs one guest at a time and blocks whenever the guest waits.
 
-A worker uses the same fibers, host functions and programs as a node (`fiber.py`), so a guest sees no
+A worker uses the same fibers, host functions and programs as a node (`runtime/fiber.py`), so a guest sees no
 difference. Only the scheduler differs: the single fiber has the thread to itself, until the guest has
 subprocesses (`worker_sandbox.py`). Killing and pausing use signals, and need no code here.
 

@@ -1,7 +1,7 @@
 """Adds the native modules that pip has installed to the snapshot of a session, which keeps its variables.
 
 The modules are linked behind the end of the session's memory and table, so no existing address changes. The
-result is an ordinary snapshot: each one has its own interpreter anyway (`sent_interpreter.py`).
+result is an ordinary snapshot: each one has its own interpreter anyway (`python/sent_interpreter.py`).
 
 Invariants:
 

@@ -269,7 +269,7 @@ class Loader:
         *,
         inline: bool = False,
     ) -> _T:
-        """Call a function of `inspection.py`, and raise its problems as `NotRunnableError`."""
+        """Call `inspect_core_module` or `inspect_component`, and raise its problems as `NotRunnableError`."""
         call = partial(inspect, source)
         try:
             found = await (asyncio.to_thread(call) if inline else self.compiler.call(call, cache_as=cid))

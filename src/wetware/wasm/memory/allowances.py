@@ -1,8 +1,8 @@
 """The memory that a subprocess pays for in advance, in place of the free allowances of its sandbox's root.
 
-A root has some native stack (`stacks.py`), host objects (`host_memory.py`) and instances (`memory_budget.py`)
-for free. If each subprocess had them too, a sandbox could take many times its limit. Paying at the start
-means that a full sandbox refuses a new process, instead of ending it at its first call.
+A root has some native stack (`runtime/stacks.py`), host objects (`host_memory.py`) and instances
+(`memory_budget.py`) for free. If each subprocess had them too, a sandbox could take many times its limit.
+Paying at the start means that a full sandbox refuses a new process, instead of ending it at its first call.
 """
 
 from __future__ import annotations

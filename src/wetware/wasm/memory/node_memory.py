@@ -7,12 +7,12 @@ Invariants:
 
 1. At spawn, a process is charged the initial size of its memories and the maximum size of its tables; a spawn
    that does not fit is refused. Declared memory counts whether or not it is touched.
-2. Growth is charged when the program requests it (`memories.py`). Growth that does not fit is refused, and
-   the process ends after that turn with `Limit("node-memory")`.
+2. Growth is charged when the program requests it (`runtime/memories.py`). Growth that does not fit is
+   refused, and the process ends after that turn with `Limit("node-memory")`.
 3. The same bytes are also charged to the budgets of the subtrees that the process belongs to
    (`process/budget.py`).
 4. Python programs share one initial memory, mapped from a file. Each process is charged only for the part
-   that it modifies (`image_memory.py`).
+   that it modifies (`runtime/image_memory.py`).
 5. Idle workers are charged too, but give way to any process that needs their memory.
 6. If `on_overdraft` agrees, growth can exceed the limit, by a quarter of it plus one process's last growth,
    and beyond that by small steps, after which a process is held.

@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. The initial memory is stored apart from the component, as an image (`image_memory.py`). So the native code
-   stays the same if only the memory changes.
+1. The initial memory is stored apart from the component, as an image (`runtime/image_memory.py`). So the
+   native code stays the same if only the memory changes.
 2. The interpreter's core module and each linked native module (`wasm/linking/`) are compiled separately. The
    manifest lists their CIDs, by which their native code is found.
 3. The manifest is written last, so its presence shows that the other files are complete.

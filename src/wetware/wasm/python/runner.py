@@ -4,8 +4,8 @@ Invariants:
 
 1. The runner depends only on its source files and the builder's release series. Their hash names its files in
    the user's private cache, so a source change triggers a rebuild.
-2. The builder, componentize-py, runs in a child process in its own directory. Building takes 10 s, and
-   compiling the component takes as long. Both happen once.
+2. The builder, componentize-py, runs in a child process in its own directory. Building and compiling
+   the component happen once, and take about half a minute on two cores.
 3. The runner's native code is found by the CIDs in its manifest (`interpreter_files.py`), either in the
    installed package (`packaged.py`) or in the cache of compiled programs.
 4. If several processes need the runner, one builds it and the others wait.
@@ -92,7 +92,7 @@ PACKAGED_INTERPRETER_DIRECTORY: Final = Path(__file__).parent / "packaged_interp
 """The folder in an installed package that holds the files from `packaged.build_packaged_files`."""
 WORKER_CODE_SUFFIX: Final = f".worker{CODE_SUFFIX}"
 OPTIMIZED_LIBRARY: Final = Path(__file__).with_name("optimized.library")
-"""The library for `optimized_functions.py`."""
+"""The library for `patches/optimized_functions.py`."""
 
 _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
@@ -164,7 +164,7 @@ def how_to_install_builder() -> str:
 
 
 def is_interpreter_building() -> bool:
-    """Return whether the guest interpreter is being built rather than loaded. Building takes a minute."""
+    """Return whether the guest interpreter is being built rather than loaded."""
     return bool(_building)
 
 

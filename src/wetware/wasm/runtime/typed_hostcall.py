@@ -52,7 +52,7 @@ class Blocked:
 
 BLOCKED: Final = Blocked()
 IMPORT_RESULT: Final = object()
-"""The holder of the charge for the result of a component's own import (`import_calls.py`)."""
+"""The holder of the charge for the result of a component's own import (`component/import_calls.py`)."""
 
 _CALL_COMPLETED: Final = 0
 _FREE_ARGUMENT_BYTES: Final = 4 << 20

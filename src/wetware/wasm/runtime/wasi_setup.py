@@ -211,7 +211,7 @@ class WasiSetup:
 
     @property
     def is_long(self) -> bool:
-        """Whether the arguments and the environment are too large for wasmtime (`long_arguments.py`)."""
+        """Whether the arguments and the environment are too large for wasmtime (`wasi/long_arguments.py`)."""
         size = sum(map(len, self._argv))
         for name, value in self._env:
             size += len(name) + len(value)

@@ -127,7 +127,7 @@ class PipeInput:
     )
 
     def __init__(self) -> None:
-        import asyncio  # see `event_loop.py`
+        import asyncio  # see `common/event_loop.py`
 
         self._lock = threading.Lock()
         self._buffer = bytearray()

@@ -6,8 +6,8 @@ Invariants:
 2. No more memory can become executable, so an attacker in a worker is limited to the loaded code. The
    exception is a worker with `loads_code`, whose sandbox may install native modules.
 3. No process can be created. Only guests with directories can create threads, which wasmtime uses for files.
-4. Only such guests can open files, and Landlock decides which (`files.py`). Changing metadata, which Landlock
-   does not cover, needs a writable directory.
+4. Only such guests can open files, and Landlock decides which (`file_rules.py`). Changing metadata, which
+   Landlock does not cover, needs a writable directory.
 5. New mappings are private, so the node's measurement includes their pages (`Worker.measure`).
 6. The only `ioctl` is `PAGEMAP_SCAN`, on the descriptor of a reused worker's own page map.
 

@@ -8,10 +8,10 @@ Invariants:
 3. `_bind_holding_gil` functions hold the GIL: they are short and never block, so
    releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
    code, compile, or free.
-4. The library (`engine_library.py`) is loaded without the `wasmtime` package, whose wrappers take 20 ms
-   to import and do not cover the async API. The struct layouts below are those of one major version, so the
-   version is pinned, and checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and the
-   functions' types with the declarations that the installed wheel has generated from its headers.
+4. The library (`system/engine_library.py`) is loaded without the `wasmtime` package, whose wrappers take 20
+   ms to import and do not cover the async API. The struct layouts below are those of one major version, so
+   the version is pinned, and checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and
+   the functions' types with the declarations that the installed wheel has generated from its headers.
 
 Source: the headers of wasmtime 51 (`wasmtime.h`, `wasmtime/async.h`, `wasmtime/val.h`, `wasmtime/extern.h`).
 """

@@ -21,7 +21,7 @@ Invariants:
    the thread. The router checks the type first, borrowing and then restoring the last 64 bytes of the guest's
    memory.
 5. Only the functions that the guest imports are generated.
-6. A directory is read completely into the trampolines' memory, and `listing.py` serves its entries.
+6. A directory is read completely into the trampolines' memory, and `files/listing.py` serves its entries.
 7. Calls with a path are routed too, although all go to wasmtime. The engine can stop a guest on entry to a
    trampoline, but not between direct calls, each of which may copy a huge path.
 """

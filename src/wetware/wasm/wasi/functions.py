@@ -7,7 +7,7 @@ Invariants:
 2. The descriptors here are the standard streams and the channel to the host. A process without a granted
    directory has no others, so any other descriptor gives EBADF. A process with directories reaches wasmtime's
    functions through the router, and these functions only for streams.
-3. Counts and lengths are capped (`abi.py`), as POSIX allows.
+3. Counts and lengths are capped (`common/abi.py`), as POSIX allows.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ def _on_block_interrupted(pollable: Pollable) -> None:
 
 
 def _on_poll_interrupted(pollables: list[Pollable]) -> list[int]:
-    """Report a timeout, and do so twice: libc's wrappers turn that into EINTR (`libc_corrections.py`)."""
+    """Report a timeout twice: libc's wrappers turn that into EINTR (`patches/libc_corrections.py`)."""
     return [next((index for index, each in enumerate(pollables) if type(each) is Deadline), 0)] * 2
 
 

@@ -114,7 +114,7 @@ _ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`. `st_uid` and `st_gid` follow."""
 _COMMAND_USER_ID: Final = 1000
 _CHUNK_BYTES: Final = 128 * 1024
-"""What every host transfers in one call on a regular file (`fast_calls.py`)."""
+"""What every host transfers in one call on a regular file (`component/fast_calls.py`)."""
 
 
 def _i32_const_from_text(text: bytes) -> str:

@@ -7,10 +7,10 @@ are renamed, because their `self` must be a resource, and `resource.drop` become
 Invariants:
 
 1. No index in the component changes, and its core modules stay the same.
-2. The host checks each number and its type instead of the engine (`handles.py`). It takes the expected types
-   from its own table (`wasi2/signatures.py`), never from the component.
+2. The host checks each number and its type instead of the engine (`component/handles.py`). It takes the
+   expected types from its own table (`wasi2/signatures.py`), never from the component.
 
-Source: see `index_spaces.py`.
+Source: see `binary/index_spaces.py`.
 """
 
 from __future__ import annotations

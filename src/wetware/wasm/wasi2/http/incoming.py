@@ -1,4 +1,4 @@
-"""The one request that an instance of a component serves, over a site's records (`request_records.py`).
+"""The one request that a component's instance serves, over `guest_protocol/request_records.py`.
 
 Invariants:
 
