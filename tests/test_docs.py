@@ -3,12 +3,14 @@
 The tests in `manual/` run its code.
 """
 
+import ast
 import re
 import runpy
 
 import pytest
 from manual_pages import DOCUMENTS, FENCE, ROOT, anchor_of
 
+SOURCE = ROOT / "src" / "wetware"
 LANGUAGES = {
     "python",
     "sh",
@@ -85,6 +87,31 @@ def test_pages_that_help_texts_errors_and_comments_name_exist():
     assert [
         (page, anchor) for page, anchor in named if anchor and anchor not in anchors_of(ROOT / page)
     ] == []
+
+
+def guides():
+    """Yield ARCHITECTURE.md and each package's docstring, with the file that contains it."""
+    yield ROOT / "ARCHITECTURE.md", (ROOT / "ARCHITECTURE.md").read_text("utf-8")
+    for path in sorted(SOURCE.rglob("__init__.py")):
+        yield path, ast.get_docstring(ast.parse(path.read_text("utf-8"))) or ""
+
+
+def test_paths_in_the_architecture_page_and_in_package_docstrings_exist():
+    """A path starts at the folder of its guide, at `src/wetware/`, or at the repository's root."""
+    in_many_packages = {"core/", "extension.py"}
+    named = [
+        (guide, path)
+        for guide, text in guides()
+        for path in re.findall(r"`(\w[\w/-]*(?:/|\.(?:py|md|toml|capnp|wit)))`", text)
+        if not (guide.name == "ARCHITECTURE.md" and path in in_many_packages)
+    ]
+    assert len(named) > 500
+    missing = [
+        f"{guide.relative_to(ROOT)}: {path}"
+        for guide, path in named
+        if not any((start / path).exists() for start in (guide.parent, SOURCE, ROOT))
+    ]
+    assert missing == []
 
 
 @pytest.mark.slow

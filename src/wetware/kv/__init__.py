@@ -1,7 +1,20 @@
 """The cluster's key-value store: versioned keys, transactions, watches and leases.
 
-`Store` is the client, also for guests. `server` is the node's side. `embedded` and `etcd` are the storage
-engines.
+`Store` (`client.py`) is the client, also for guests. `server.py` is the node's side, and `usage.py` enforces
+an account's limits. `cluster_store.py` routes each request to an engine (`engine.py`). In `embedded.py`, each
+change is a Raft entry that is applied to `core/keyspace.py`, and `watches.py` answers the watches. `etcd/`
+implements the same interface, and `remote.py` forwards for a node without a replica.
+
+Each node describes its replica in its heartbeat. `core/group.py` chooses the voters from these descriptions,
+among nodes that can dial each other (`voter_paths.py`), and `leader.py` makes the changes. `operations.py`
+has status, removal and recovery. `replica_guard.py` keeps old and cloned replicas out.
+
+The leader pings each node that has leases (`lease_expiry.py`). It ends them when their time has passed
+(`core/lease_times.py`), or on evidence that the node has exited (`cluster/net/liveness.py`).
+
+Before a value is written, the blobs that it names are made durable (`durability.py`): `named_blobs.py`
+replicates them, or `bucket/` uploads them. `backup/` has backup and restore. `cluster_names.py` stores the
+cluster-wide names of the capability store, and `metrics.py` has the metrics.
 """
 
 from wetware.kv.client import HeldLease, HeldLock, Store, store_of

@@ -3,6 +3,9 @@
 For the fixtures, write `pytest_plugins = ["wetware.testing"]`. Everything else works without pytest.
 
 The marker PYTEST_DONT_REWRITE lets a test file import this package before it names the plugin.
+
+`fixtures.py` has the fixtures, `fakes.py` capabilities that record their calls, and `cluster.py` a cluster of
+processes. `functions.py` runs a durable function without waiting for its timers.
 """
 
 from wetware.testing.cluster import LocalCluster, NodeProcess

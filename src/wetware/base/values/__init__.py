@@ -1,1 +1,6 @@
-"""Plain data: the values that cross between a host and a guest, their conversion and their encoding."""
+"""Plain data: the values that cross between a host and a guest, their conversion and their encoding.
+
+`plain_values.py` converts an object, such as a date or a record, to plain data. `declared_fields.py` decides
+which of a record's fields may cross. `plain_data.py` encodes and decodes the data, and `plain_steps.py` does
+the same in steps, for large values. To keep a value's types, see `base/typed_values/`.
+"""

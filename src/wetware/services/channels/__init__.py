@@ -4,7 +4,8 @@
     await jobs.send("first")
     async for job in jobs: ...
 
-`channel` is the client for programs; `server` serves channels over RPC.
+`channel.py` is the client, which also runs inside guests. `server.py` is a thin RPC server around the state
+machine in `core/channel.py`.
 """
 
 from __future__ import annotations

@@ -1,1 +1,14 @@
-"""Calls of Python functions and objects in another process: the proxies, and the objects behind them."""
+"""Calls of Python functions and objects in another process: the proxies, and the objects behind them.
+
+The caller holds a proxy (`exports.py`), which encodes the arguments as plain data and decodes the reply. A
+guest's proxies go by way of `guest/host_objects.py`. `call_errors.py` builds the exception of a failed call.
+
+The callee is served as a `HostObject`. `host_objects.py` has `exported`, and `offered_methods.py` decides
+which methods it offers. `object_server.py` runs each call, within its limits on size and concurrency.
+`argument_reading.py` decodes the arguments, `typed.py` checks them against the type hints, and `callers.py`
+decides in which thread the function runs. `error_replies.py` and `error_messages.py` decide what the caller
+sees of an exception.
+
+A function, object or process in a call is a *handle* (`handles.py`): the plain data has a placeholder, and
+the capability travels beside it. A generator is an object with one call per item (`generators.py`).
+"""

@@ -1,1 +1,13 @@
-"""The files of a sandbox: an in-memory tree (`file_tree.py`), and granted directories (`file_store.py`)."""
+"""The files of a sandbox: an in-memory tree (`file_tree.py`), and granted directories (`file_store.py`).
+
+Both have one interface, to which `wasm/wasi2/` and `wasm/posix/` translate a guest's calls. `mounts.py`
+resolves a path over all of them. One function confines every path on disk (`confined_paths.py`), and
+`nested_grants.py` protects a read-only grant inside a writable one.
+
+`tree_storage.py` charges a process for its files in memory, and `limit_reports.py` names the limit in a
+subprocess's error. Locks are in `tree_locks.py` and `guest_locks.py`, permissions in `tree_permissions.py`
+and `host_modes.py`, and pipes in `pipes.py`.
+
+A tree records its changes (`tree_changes.py`), from which the node builds an immutable value
+(`saved_files.py`). It also notes what a snippet writes, for that snippet's result (`changed_files.py`).
+"""

@@ -1,1 +1,20 @@
-"""Process isolation (`isolation="process"`): each guest runs in its own OS process, called a worker."""
+"""Process isolation (`isolation="process"`): each guest runs in its own OS process, called a worker.
+
+`fork_server.py` forks a worker for the pool in `workers.py`. The worker drops its privileges
+(`confinement.py`), and runs the same fiber as a node would (`worker.py`). `guest.py` represents it inside the
+node, and controls it with signals. `trial.py` decides `isolation="auto"`.
+
+A worker maps the native code (`code.py`), the program's files (`sealed_files.py`), and any image with
+preloaded modules (`start_images.py`), which the node has copied from a confined worker (`image_transfer.py`).
+An often used interpreter with native modules has its own fork server (`dedicated_workers.py`). An interpreter
+with the modules that pip has installed arrives before the confinement, or later as bytes (`late_code.py`).
+
+With `isolation="account"`, a worker resets its memory after a run, and waits in `idle_workers.py` for a run
+with the same key.
+
+The node serves a worker over sockets (`messages.py`): its streams (`stream_server.py`), its network
+(`network_server.py`), and its subprocesses (`sandbox_server.py`), which run in the root's worker
+(`worker_sandbox.py`). `relayed_calls.py` carries direct calls until the guest first uses its RPC connection,
+and `file_mirror.py` keeps a copy of its files. A worker reads its guest's stack in a thread with its own
+socket (`stack_requests.py`), and the node samples it before a limit on time (`guest_stack.py`).
+"""

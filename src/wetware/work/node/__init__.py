@@ -1,1 +1,17 @@
-"""The node's side of durable work: it claims the tasks that are due, and has one runner per kind."""
+"""The node's side of durable work: it claims the tasks that are due, and has one runner per kind.
+
+`worker.py` watches the records, checks them with `admission.py`, and claims tasks under the lease in
+`node_lease.py`. It hands each task to a subclass of `task_runner.py`:
+
+- `job_runner.py` runs jobs, with `job_attempt.py` for one attempt and `job_slots.py` for those that wait.
+- `replica_runner.py` runs the replicas of services. `running_replica.py` stops one, `replica_health.py`
+  checks it, and `rollout.py` updates them. `run_record.py` records a ready replica's address under the node's
+  lease, outside the account's records.
+- `function_runner.py` runs durable functions, one `function_step.py` at a time.
+- `timer_runners.py` adds scheduled jobs, and deletes expired results.
+
+`names.py`, `grants.py` and `secret_store.py` turn stored options into live resources. Work that calls a
+worker by name is postponed before its claim while there is none (`named_objects.py`). A record names the
+identity of each writable directory: `volume_bindings.py` compares it with this node's disk before a start,
+and finds the right node in the heartbeats.
+"""
