@@ -1,6 +1,6 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 12 tests/compat/make_data.py /tmp/data_v12
+    python tests/compat/versions.py 13 tests/compat/make_data.py /tmp/data_v13
 
 Then move the folder to `tests/compat/`. A store records its path, so write it outside your home directory.
 
@@ -27,6 +27,10 @@ The folder will contain:
 - `run/routed` (since format 11): an address that a load balancer may still use.
 - `versioned` (since format 12): an embedded node's directory, with work and templates that need 0.3, and the
   other records that `programs/write_versioned.py` lists.
+- `typed` (since format 13): an embedded node's directory, with work, templates and sandboxes that need 0.4,
+  and the other records that `programs/write_typed.py` lists.
+- `pickles.json` (since format 13): pickles of public objects, from `programs/pickles.py`. It takes the names
+  from the format's `interface_v*.json`, so collect that first.
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
@@ -49,7 +53,7 @@ from importlib import import_module
 from pathlib import Path
 from unittest import mock
 
-from versions import LOOPBACK, NodeProcess, environment, run_program, with_clock_set_back, ww
+from versions import FORMATS, LOOPBACK, NodeProcess, environment, run_program, with_clock_set_back, ww
 
 import wetware
 from wetware.capnp import Sealer, SturdyRefs, Vat, frame
@@ -376,6 +380,20 @@ def make_programs(folder):
     return {path.name: str(Cid.of(path.read_bytes())) for path in sorted(folder.iterdir())}
 
 
+def make_typed(folder):
+    """Write the directory of a node with records that need 0.4; return facts about them."""
+    with tempfile.TemporaryDirectory() as name:
+        env = with_clock_set_back(environment(TREE, folder), Path(name))
+        return json.loads(run_program(env, "write_typed.py", folder))
+
+
+def make_pickles(path):
+    """Write pickles of the public objects."""
+    interface = Path(__file__).with_name(f"interface_v{max(FORMATS)}.json")
+    with tempfile.TemporaryDirectory() as name:
+        path.write_text(run_program(environment(TREE, Path(name)), "pickles.py", "write", interface))
+
+
 def make_sent(folder):
     """Write messages and tokens, using known keys."""
     folder.mkdir()
@@ -420,6 +438,8 @@ def main(folder):
     expected["skipped"] = asyncio.run(make_skipped(folder))
     expected["purged"] = asyncio.run(make_purged(folder))
     expected["versioned"] = json.loads(run_program(environment(TREE, folder), "write_versioned.py", folder))
+    expected["typed"] = make_typed(folder)
+    make_pickles(folder / "pickles.json")
     expected["endpoints"] = asyncio.run(make_route(folder / "run"))
     expected["full"] = asyncio.run(make_full_store(folder / "full"))
     (folder / "raft").mkdir()

@@ -47,7 +47,7 @@ from wetware.work.node.secret_store import RECORD_PREFIX, Envelope
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-REMEDIES = "upgrade all nodes to 0.3.0 first, or stop all nodes"
+REMEDIES = "upgrade all nodes to 0.4.0 first, or stop all nodes"
 
 
 def output_of(env, *words):
@@ -97,13 +97,15 @@ async def test_feature_is_refused_through_either_node_until_the_release_without_
                 refusal = pytest.raises(WetwareError, match=f"needs wetware 0.3.*upgrade {old.peer}")
                 with refusal if version < 12 else contextlib.nullcontext():
                     await submit
-            with pytest.raises(WetwareError, match=f"needs wetware 0.4.*upgrade {old.peer}"):
+            refusal = pytest.raises(WetwareError, match=f"needs wetware 0.4.*upgrade {old.peer}")
+            with refusal if version < 13 else contextlib.nullcontext():
                 await TokenAdmin(await client.reached()).set_template(
                     "brief", {"accounts": "all", "max_lifetime": 9}
                 )
         async with client_of(old, tmp_path) as client:
-            with pytest.raises(WetwareError, match=r"secrets need wetware 0\.4"):
-                await TokenAdmin(await client.reached()).secrets(str(old.peer)).names()
+            if version < 13:
+                with pytest.raises(WetwareError, match=r"secrets need wetware 0\.4"):
+                    await TokenAdmin(await client.reached()).secrets(str(old.peer)).names()
         assert old.stop() == 0
         new.event("left", peer=old.peer)
         async with client_of(new, tmp_path) as client:
@@ -254,7 +256,7 @@ def test_empty_node_creates_no_store_beside_an_outdated_one_nor_after_it_stops(v
                 )
 
 
-@pytest.mark.parametrize("version", [11, 6, pytest.param(10, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("version", [12, 11, 6, pytest.param(10, marks=pytest.mark.nightly)])
 async def test_outdated_node_gets_no_peering_and_creates_no_store(version, tmp_path):
     old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
     with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "new") as new:
@@ -323,13 +325,13 @@ await login()
 async def test_previous_release_refuses_ports_and_keeps_templates_private(tmp_path):
     new_env = environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
-    old_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    old_env = environment(checkout_or_skip(12), tmp_path)
     with (
         NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "node") as new,
         NodeProcess(old_env, *LOOPBACK) as old,
     ):
+        new.event("joined", peer=old.peer)
         async with client_of(new, tmp_path) as client:
-            await until(client.nodes, lambda nodes: len(nodes) == 2)
             with pytest.raises(WetwareError, match=r"needs wetware 0\.4"):
                 await TokenAdmin(await client.reached()).set_template(
                     "default", {"accounts": "all", "public_ports": True}
@@ -344,15 +346,15 @@ async def test_previous_release_refuses_ports_and_keeps_templates_private(tmp_pa
 
 async def test_worker_refuses_a_node_that_would_never_call_it(tmp_path):
     ww(environment(ROOT, tmp_path), "whoami", "--id")
-    with NodeProcess(environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), *LOOPBACK) as old:
+    with NodeProcess(environment(checkout_or_skip(12), tmp_path), *LOOPBACK) as old:
         async with client_of(old, tmp_path) as client:
             with pytest.raises(OutdatedNodesError, match=r"a worker needs wetware 0\.4"):
                 await client.provide("cluster/pay", lambda: None)
 
 
 @NEEDS_PYTHON_GUESTS
-async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an_upgrade(tmp_path):
-    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+async def test_node_of_0_3_leaves_bound_state_alone_but_serves_it_during_an_upgrade(tmp_path):
+    old_env, new_env = environment(checkout_or_skip(12), tmp_path), environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
     (tmp_path / "volume").mkdir()
     words, dirs = (*LOOPBACK, "--volume", f"v={tmp_path / 'volume'}"), {"/v": "v"}
@@ -383,15 +385,16 @@ async def test_previous_release_leaves_bound_state_alone_but_serves_it_during_an
 
 
 @NEEDS_PYTHON_GUESTS
-async def test_release_refuses_stacks_and_ignores_the_backtrace_of_a_limit(tmp_path):
+async def test_node_of_0_3_refuses_stacks_and_ignores_the_backtrace_of_a_limit(tmp_path):
     old_env, new_env = environment(checkout_or_skip(12), tmp_path), environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
     (program := tmp_path / "spin.py").write_text("while True: pass")
-    with NodeProcess(old_env, *LOOPBACK) as old, NodeProcess(new_env, *LOOPBACK) as new:
-        new.event("joined", peer=old.peer)
-        async with client_of(new, tmp_path) as client:
-            process = await (await client.at(old.peer)).spawn(SLEEP)
+    with NodeProcess(old_env, *LOOPBACK) as old:
+        async with client_of(old, tmp_path) as client:
+            process = await (await client.reached()).spawn(SLEEP)
             with pytest.raises(OutdatedNodesError, match=r"older than wetware 0\.4"):
                 await process.stack()
-        said = output_of(old_env, "cluster", "run", "--on", new.peer, "--cpu", "0.3s", program)
+        assert old.stop() == 0
+    with NodeProcess(new_env, *LOOPBACK) as new:
+        said = output_of(old_env, "cluster", "run", "--peer", new.address, "--cpu", "0.3s", program)
         assert "reached its cpu limit of 300.0 ms" in said

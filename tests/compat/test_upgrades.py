@@ -79,7 +79,7 @@ async def check_old_work(client, addresses, sandboxes):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("version", [11, 6])
+@pytest.mark.parametrize("version", [12, 11, 6])
 async def test_stopped_outdated_cluster_starts_with_all_its_work_and_sandboxes(version, start, tmp_path):
     _, written = start_old_cluster(version, start, tmp_path)
     ww(environment(ROOT, tmp_path), "stop", "--all")

@@ -38,10 +38,11 @@ FORMATS = {
     10: "48373243",
     11: "cbd02977",
     12: "b772ed28",
+    13: "407f11b1",
 }
-RELEASES = [12, 11]
-"""The formats of 0.3.0 and 0.2.0, whose code runs in the tests of every change."""
-PREVIOUS_RELEASE = 12
+RELEASES = [13, 12, 11]
+"""The formats of 0.4.0, 0.3.0 and 0.2.0, whose code runs in the tests of every change."""
+PREVIOUS_RELEASE = 13
 """The only format whose nodes can run in a cluster with current ones."""
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
