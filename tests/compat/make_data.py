@@ -2,9 +2,10 @@
 
     python tests/compat/versions.py 13 tests/compat/make_data.py /tmp/data_v13
 
-Then move the folder to `tests/compat/`. A store records its path, so write it outside your home directory.
+That fills the folder, and packs it as `/tmp/data_v13.tar.xz`. Move the archive to `tests/compat/`. A store
+records its path, so write the folder outside your home directory.
 
-The folder will contain:
+The archive contains:
 
 - `raft/1`, `raft/2`: two of three members of a group, with snapshots, several segments and a membership
   change.
@@ -34,7 +35,7 @@ The folder will contain:
 - `cache`: one compiled program, of which only the name is valid.
 - `sent`: messages and tokens, as bytes.
 - `programs`: a C program and a Python program with a generated module, both from `ww build`.
-- `modes.json`: the modes of all directories and files. Git stores neither those nor empty directories.
+- `modes.json`: the modes of all directories and files. The archive stores only the files' contents.
 - `expected.json`: the contents of all the above, as read by the version that wrote them.
 
 All keys and tokens in it were generated for these tests, and are used nowhere else.
@@ -53,7 +54,7 @@ from importlib import import_module
 from pathlib import Path
 from unittest import mock
 
-from versions import FORMATS, LOOPBACK, NodeProcess, environment, run_program, with_clock_set_back, ww
+from versions import FORMATS, LOOPBACK, NodeProcess, environment, pack, run_program, with_clock_set_back, ww
 
 import wetware
 from wetware.capnp import Sealer, SturdyRefs, Vat, frame
@@ -427,7 +428,7 @@ def make_sent(folder):
 
 
 def main(folder):
-    """Write all data, replacing the folder's contents."""
+    """Write all data, replacing the folder's contents and the archive beside it."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     expected = {"programs": make_programs(folder / "programs")}
@@ -460,6 +461,8 @@ def main(folder):
     }
     (folder / "modes.json").write_text(json.dumps(modes, indent=1) + "\n")
     (folder / "expected.json").write_text(json.dumps(expected, indent=1) + "\n")
+    (archive := folder.with_name(f"{folder.name}.tar.xz")).unlink(missing_ok=True)
+    pack(folder, archive)
 
 
 if __name__ == "__main__":

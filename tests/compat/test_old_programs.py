@@ -13,7 +13,7 @@ import zipimport
 from pathlib import Path
 
 import pytest
-from versions import FORMATS, ROOT
+from versions import FORMATS, ROOT, recorded
 
 from wetware import Node
 
@@ -27,7 +27,7 @@ MINUTES = pytest.mark.timeout(1200)
 @pytest.fixture(params=FORMATS)
 def written(request):
     """Provide the folder with the programs and messages of an earlier version."""
-    return Path(__file__).parent / f"data_v{request.param}"
+    return recorded(request.param)
 
 
 async def test_old_c_program_calls_its_host(written):

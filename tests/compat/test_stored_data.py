@@ -1,17 +1,16 @@
 """Logs, keys, directories, blobs, messages and tokens written by earlier versions are read completely.
 
-`make_data.py` wrote the `data_v*` folders with the commits in `versions.FORMATS`. `expected.json` lists their
-contents.
+`make_data.py` wrote the `data_v*` archives with the commits in `versions.FORMATS`. `expected.json` lists
+their contents.
 """
 
 import base64
 import contextlib
 import hashlib
 import json
-from pathlib import Path
 
 import pytest
-from versions import FORMATS, LATEST_FIRST, ROOT, NodeProcess, environment, restore, ww
+from versions import FORMATS, LATEST_FIRST, ROOT, NodeProcess, environment, recorded, restore, ww
 
 from wetware import Node
 from wetware.capnp.rpc.sturdy import Sealer, SturdyRef, SturdyRefs
@@ -35,15 +34,14 @@ from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.signed_batches import decode_batch
 from wetware.wasm.binary.cid import Cid
 
-WRITTEN = {version: Path(__file__).parent / f"data_v{version}" for version in FORMATS}
 SMALL = LogConfig(segment_size=4096)
 UNLIMITED = 1 << 62
 
 
-@pytest.fixture(params=WRITTEN)
+@pytest.fixture(params=FORMATS)
 def written(request):
     """Provide the data folder of an earlier version."""
-    return WRITTEN[request.param]
+    return recorded(request.param)
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """Tokens, templates, kept sandboxes, pauses, applications and full stores of earlier formats keep working.
 
-`make_data.py` wrote `data_v*/deployed` and `data_v*/full`. Kept sandboxes contain an interpreter of 50 MB, so
+`make_data.py` wrote the recorded `deployed` and `full`. Kept sandboxes contain an interpreter of 50 MB, so
 the old commit's code writes those during the test.
 """
 
@@ -8,7 +8,6 @@ import asyncio
 import contextlib
 import json
 import tomllib
-from pathlib import Path
 from unittest import mock
 
 import pytest
@@ -24,6 +23,7 @@ from versions import (
     environment,
     formats,
     opened,
+    recorded,
     restore,
     run_program,
     ww,
@@ -45,7 +45,7 @@ pytestmark = PYTHON_GUESTS
 @pytest.fixture(params=GATEWAY_FORMATS)
 def expected(request, tmp_path):
     """Restore the files of a format into `tmp_path`, and provide their expected contents."""
-    written = Path(__file__).parent / f"data_v{request.param}"
+    written = recorded(request.param)
     restore(written, tmp_path)
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))
 

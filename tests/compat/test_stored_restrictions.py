@@ -1,13 +1,12 @@
 """The restrictions, marks and warnings that formats since 10 store keep their meaning.
 
-`make_data.py` wrote `data_v*/restricted`, with `programs/write_restricted.py`.
+`make_data.py` wrote the recorded folder `restricted`, with `programs/write_restricted.py`.
 """
 
 import json
-from pathlib import Path
 
 import pytest
-from versions import FORMATS, opened, restore
+from versions import FORMATS, opened, recorded, restore
 
 from wetware import Node
 from wetware.cli.apply.turns import Turns
@@ -21,7 +20,7 @@ from wetware.work.service_states import replica_states
 @pytest.fixture(params=[version for version in FORMATS if version >= 10])
 def expected(request, tmp_path):
     """Restore the files of a format into `tmp_path`, and provide the facts about `restricted`."""
-    written = Path(__file__).parent / f"data_v{request.param}"
+    written = recorded(request.param)
     restore(written, tmp_path)
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))["restricted"]
 

@@ -1,16 +1,15 @@
 """The skipped revisions, purges and routes that formats since 11 store keep their meaning.
 
-`make_data.py` wrote `data_v*/skipped`, `data_v*/purged` and `data_v*/run/routed`.
+`make_data.py` wrote the recorded `skipped`, `purged` and `run/routed`.
 """
 
 import contextlib
 import json
 import os
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from versions import FORMATS, opened, restore
+from versions import FORMATS, opened, recorded, restore
 from waiting import until
 
 from wetware import Node
@@ -26,7 +25,7 @@ from wetware.work.endpoints import Endpoint, read_endpoints
 @pytest.fixture(params=[version for version in FORMATS if version >= 11])
 def expected(request, tmp_path):
     """Restore the files of a format into `tmp_path`, and provide their expected contents."""
-    written = Path(__file__).parent / f"data_v{request.param}"
+    written = recorded(request.param)
     restore(written, tmp_path)
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))
 

@@ -1,17 +1,16 @@
 """The typed values, idempotency keys, bindings and public sandboxes of formats since 13 keep their meaning.
 
-`make_data.py` wrote `data_v*/typed`, with `programs/write_typed.py`.
+`make_data.py` wrote the recorded folder `typed`, with `programs/write_typed.py`.
 """
 
 import asyncio
 import datetime as dt
 import json
 from decimal import Decimal
-from pathlib import Path
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from versions import FORMATS, opened, restore
+from versions import FORMATS, opened, recorded, restore
 
 from wetware import Node, idempotency_key
 from wetware.base.versions import Version
@@ -32,7 +31,7 @@ VALUE = (Decimal("1.10"), dt.date(2027, 1, 2), {1, 2}, {(3, 4): b"bytes"})
 @pytest.fixture(params=[version for version in FORMATS if version >= 13])
 def expected(request, tmp_path):
     """Restore the files of a format into `tmp_path`, and provide the facts about `typed`."""
-    written = Path(__file__).parent / f"data_v{request.param}"
+    written = recorded(request.param)
     restore(written, tmp_path)
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))["typed"]
 

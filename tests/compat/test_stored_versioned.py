@@ -1,16 +1,15 @@
 """The options, losses and marks that formats since 12 store keep their meaning.
 
-`make_data.py` wrote `data_v*/versioned`, with `programs/write_versioned.py`.
+`make_data.py` wrote the recorded folder `versioned`, with `programs/write_versioned.py`.
 """
 
 import contextlib
 import json
-from pathlib import Path
 
 import httpx2
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from versions import FORMATS, TIMEOUT_SECONDS, opened, restore
+from versions import FORMATS, TIMEOUT_SECONDS, opened, recorded, restore
 
 from wetware import Cluster, Node
 from wetware.base.versions import Version
@@ -28,7 +27,7 @@ from wetware.work.results import unpack
 @pytest.fixture(params=[version for version in FORMATS if version >= 12])
 def expected(request, tmp_path):
     """Restore the files of a format into `tmp_path`, and provide the facts about `versioned`."""
-    written = Path(__file__).parent / f"data_v{request.param}"
+    written = recorded(request.param)
     restore(written, tmp_path)
     return json.loads((written / "expected.json").read_text(encoding="utf-8"))["versioned"]
 

@@ -1,14 +1,13 @@
 """Secrets, jobs, schedules, services, durable functions and sessions of earlier formats keep working.
 
-`data_v*/work` is a node's directory as `programs/write_work.py` left it. Suspended functions and saved
-sessions contain an interpreter of 50 MB, so the old commit's code writes those during the test.
+The recorded folder `work` is a node's directory as `programs/write_work.py` left it. Suspended functions and
+saved sessions contain an interpreter of 50 MB, so the old commit's code writes those during the test.
 """
 
 import asyncio
 import contextlib
 import json
 import time
-from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -23,6 +22,7 @@ from versions import (
     environment,
     formats,
     opened,
+    recorded,
     restore,
     run_program,
     with_clock_set_back,
@@ -35,7 +35,7 @@ pytestmark = PYTHON_GUESTS
 
 @pytest.fixture(params=WORK_FORMATS)
 def written(request):
-    return Path(__file__).parent / f"data_v{request.param}"
+    return recorded(request.param)
 
 
 @pytest.fixture

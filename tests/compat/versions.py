@@ -8,6 +8,7 @@ This runs a Python program with the code of format 1, and with the dependency ve
 """
 
 import contextlib
+import hashlib
 import io
 import json
 import os
@@ -15,6 +16,7 @@ import queue
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
 import tomllib
@@ -138,8 +140,30 @@ def checkout_or_skip(version):
     return tree
 
 
+def pack(folder, archive):
+    """Write a folder's files to a new archive, without their owners, times and modes."""
+    with tarfile.open(archive, "x:xz") as files:
+        for path in sorted(filter(Path.is_file, folder.rglob("*"))):
+            member = tarfile.TarInfo(path.relative_to(folder).as_posix())
+            member.size = path.stat().st_size
+            files.addfile(member, io.BytesIO(path.read_bytes()))
+
+
+def recorded(version):
+    """Return a format's data, unpacked once into `build/`. Tests share the folder, so only read it."""
+    archive = Path(__file__).with_name(f"data_v{version}.tar.xz")
+    digest = hashlib.sha256(archive.read_bytes()).hexdigest()
+    place = ROOT / "build" / "versions" / f"data_v{version}-{digest[:8]}"
+    if not place.exists():
+        with atomic_directory(place) as scratch, tarfile.open(archive) as files:
+            for member in files:
+                (path := scratch / member.name).parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(files.extractfile(member).read())
+    return place
+
+
 def restore(written, target):
-    """Copy recorded data with its modes and empty directories, which git does not store."""
+    """Copy the data in a folder from `recorded`, with its modes and empty directories."""
     for name, mode in json.loads((written / "modes.json").read_text(encoding="utf-8")).items():
         path = target / name
         if mode.endswith("/"):
