@@ -30,6 +30,7 @@ FENCE = re.compile(r"^```python.*?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 DOTTED = re.compile(r"(python3? -m )?\b(wetware(?:\.[a-z_0-9]+)*(?:\.[A-Z]\w*)?)")
 CLICK_DIRECTIVE = re.compile(r"^\.\. click:: .*$", re.MULTILINE)
 """It tells Sphinx where the commands are defined. Readers never see that module's name."""
+LOGGER = re.compile(r'\bgetLogger\(\s*(?:__name__|"(wetware[\w.]*)")\s*\)')
 GO_DECLARATION = re.compile(
     r"^(?:func (?:\(\w+ \*?[A-Z]\w*\) )?[A-Z]\w*\(.*?(?= \{$)|type [A-Z]\w* \w+)", re.MULTILINE
 )
@@ -429,6 +430,15 @@ def describe_go(root):
     return sorted({line for lines in found.values() for line in lines})
 
 
+def describe_loggers(root):
+    """Return the names of wetware's loggers, by which users configure and filter them."""
+    found = set()
+    for path in (root / "src" / "wetware").rglob("*.py"):
+        module = ".".join(path.relative_to(root / "src").with_suffix("").parts).removesuffix(".__init__")
+        found.update(name or module for name in LOGGER.findall(path.read_text(encoding="utf-8")))
+    return sorted(found)
+
+
 def describe(names, root):
     """Return the contents of an `interface_v*.json` file for the code that this process imports."""
     from wetware.cli.app import app
@@ -441,6 +451,7 @@ def describe(names, root):
         "exit codes": describe_exit_codes(),
         "schemas": describe_schemas(),
         "go": describe_go(root),
+        "loggers": describe_loggers(root),
     }
 
 

@@ -1,4 +1,4 @@
-"""The documented names, arguments, flags and schemas of earlier versions still exist.
+"""The documented names, arguments, flags, schemas and loggers of earlier versions still exist.
 
 The `interface_v*.json` files record the interface at each commit in `versions.FORMATS`. `collect.py` collects
 the current interface in a separate process. Moved names may emit a DeprecationWarning, and additions are
@@ -275,3 +275,11 @@ def test_ids_names_and_offsets_in_the_schemas_are_unchanged_since_earlier_versio
 def test_go_sdk_keeps_all_earlier_declarations(today, before):
     lost = [line for line in before["go"] if line not in today["go"]]
     assert not lost, "sdk/go no longer has\n" + "\n".join(lost)
+
+
+@pytest.mark.parametrize("version", [version for version in FORMATS if version >= 13])
+def test_loggers_keep_their_names(today, version):
+    lost = sorted(set(BEFORE[version]["loggers"]) - set(today["loggers"]))
+    assert not lost, (
+        f"nothing logs as {', '.join(lost)}: a moved module must pass its former name to getLogger"
+    )
