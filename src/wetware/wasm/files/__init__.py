@@ -4,6 +4,9 @@ Both have one interface, to which `wasm/wasi2/` and `wasm/posix/` translate a gu
 resolves a path over all of them. One function confines every path on disk (`confined_paths.py`), and
 `nested_grants.py` protects a read-only grant inside a writable one.
 
+`open_files.py` has an open file of either kind, with its position, and `host_files.py` owns the host's
+descriptors. A Python guest's reads and writes arrive there from the streams of `wasm/wasi2/io.py`.
+
 `tree_storage.py` charges a process for its files in memory, and `limit_reports.py` names the limit in a
 subprocess's error. Locks are in `tree_locks.py` and `guest_locks.py`, permissions in `tree_permissions.py`
 and `host_modes.py`, and pipes in `pipes.py`.

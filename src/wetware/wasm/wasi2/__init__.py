@@ -4,6 +4,10 @@
 `io.py`, `filesystem.py`, `sockets.py` and `http/`. `guest.py`, `object_calls.py`, `processes.py`,
 `threads.py` and `file_control.py` have wetware's own functions for Python guests.
 
+A guest reads and writes files through streams, which `filesystem.py` opens. So a write passes through
+`OutputStream` in `io.py`, which buffers it and reports its errors, then `descriptors.py`, and then
+`wasm/files/open_files.py`.
+
 An interpreter's frequent calls reach the same handlers through one function, whose requests are in the
 guest's memory. `memory_calls.py` has their table.
 
