@@ -72,7 +72,7 @@ os.write(2, {MARKER})
 time.sleep(1000)"""
     return lambda port: {
         "program": create_archive({"__main__.py": source.replace("PORT", str(port)).encode()}),
-        "memory": 56 << 20,  # about 8 MiB more than the interpreter starts with
+        "memory": 51 << 20,  # about 8 MiB more than the interpreter needs to start
         "network": True,
     }
 

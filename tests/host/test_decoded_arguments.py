@@ -51,7 +51,7 @@ async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count)
         "    calls.append(asyncio.ensure_future(hold(value)))\n    await asyncio.sleep(0.01)\n"
         "await asyncio.gather(*calls)"
     )
-    limits = Limits(memory=68 << 20, deadline=100)  # the interpreter starts with 48 MiB
+    limits = Limits(memory=63 << 20, deadline=100)  # the interpreter needs 43 MiB of it to start
     async with Node() as node:
         # Either the host's charge or the guest's next allocation crosses the limit. The guest alone fits.
         assert (await node.run(source, capabilities={"hold": lambda _value: None}, limits=limits)).ok

@@ -89,7 +89,7 @@ class MockWorker:
 @contextlib.asynccontextmanager
 async def running(said=b"", *, channel=False, calls=None, is_python=False):
     worker = MockWorker()
-    program = SimpleNamespace(spent_ns=0, module_code=lambda *_: b"code")
+    program = SimpleNamespace(spent_ns=0, memory_allowance=0, module_code=lambda *_: b"code")
     streams = BytesInput(b"input"), worker.output, Capture()
     guest = IsolatedGuest(program, None, LIMITS, *streams, None, None, worker.memory)
     guest.network, guest._build_worker_task = worker, lambda *_: (None, [])

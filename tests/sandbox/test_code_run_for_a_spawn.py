@@ -78,6 +78,14 @@ async def test_helpers_have_at_most_the_accounts_limits_which_affect_no_other_ac
 
 
 @pytest.mark.slow
+async def test_isolated_preloading_that_uses_the_allowance_fails_only_for_the_memory_limit(node, caplog):
+    loaded = await node.load(program("table = bytes(2 << 20)"))
+    for mebibytes in range(50, 58):
+        await account(node, memory=mebibytes << 20).prepare_spawn(loaded, asked=True)
+    assert all("reached its memory limit" in each for each in caplog.messages if "cannot preload" in each)
+
+
+@pytest.mark.slow
 async def test_preloading_counts_against_the_total_cpu_of_the_spawning_process(node):
     parent = await node.spawn(
         create_archive({"__main__.py": b"input()"}), stdin="pipe", limits={"total_cpu": 0.5}

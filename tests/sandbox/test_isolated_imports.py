@@ -182,7 +182,9 @@ class MockImporter:
 
     async def get(self, account="alice", name="program"):
         runner = SimpleNamespace(parts=SimpleNamespace(code="", image=SimpleNamespace(size=1 << 16)))
-        program = SimpleNamespace(cid=name, runner=runner, imports=b"own", native_variables=b"")
+        program = SimpleNamespace(
+            cid=name, runner=runner, imports=b"own", native_variables=b"", memory_allowance=0
+        )
         return await self.images.get(program, None, Spawner(account, Limits()), "")
 
 

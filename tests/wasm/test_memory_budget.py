@@ -57,6 +57,15 @@ def test_budgets_for_memories_and_tables_add_up_to_the_memory_limit(memories, ta
     assert budget.table_elements >= least
 
 
+def test_allowance_goes_to_memories_and_leaves_the_uncharged_share_of_tables_unchanged():
+    declared = [MemoryType(1)], [TableType("funcref", 1)], 16 * MB, 4 * MB
+    plain = memory_budget(*declared)
+    allowed = memory_budget(*declared, allowance=2 * MB)
+    assert allowed.memory_bytes == plain.memory_bytes + 2 * MB
+    assert allowed.table_elements == plain.table_elements
+    assert allowed.beyond_table_share == plain.beyond_table_share > 0
+
+
 def test_growable_table_gets_a_sixteenth_of_the_memory_limit():
     budget = memory_budget([MemoryType(1)], [TableType("externref", 1)], 16 * MB)
     assert budget.table_elements == MB // TABLE_ELEMENT_BYTES

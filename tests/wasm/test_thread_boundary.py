@@ -74,6 +74,8 @@ def component(main, thread="", declarations="", imports=None):
 
 
 class Program(PythonProgram):
+    memory_allowance = 0  # so that the tests' limits are exact
+
     def start_next_phase(self, _fiber, store, _phase):
         Export(["go-on"], Signature()).begin(store)
         return True

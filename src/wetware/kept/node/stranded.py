@@ -26,6 +26,7 @@ from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.files import saved_files
 from wetware.wasm.files.file_types import MAX_PATH_BYTES
 from wetware.wasm.files.saved_files import NO_FILES, ROOT, TMP, SavedFiles, SavedNode, is_valid_name
+from wetware.wasm.memory.memory_budget import without_allowance
 from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, PAGE_ENTRIES, bytes_of, text_of
 from wetware.work.core.waiting import RefusedError
 
@@ -75,7 +76,7 @@ async def check_fits(saved: LoadedSession, limits: Limits) -> None:
             if entry.folder in outside_tmp:
                 outside_tmp.add(entry.inode)
                 size += sum(map(len, entry.chunks)) if stat.S_ISREG(entry.mode) else 0
-        return saved.size + saved.files.weight(), size
+        return without_allowance(saved.size) + saved.files.weight(), size
 
     if limits.memory < saved.limits.memory or limits.file_bytes < saved.limits.file_bytes:
         memory, files = await asyncio.to_thread(measure)

@@ -11,6 +11,7 @@ from wetware.process.reasons import RESTART
 from wetware.sandbox.snapshots.loaded_session import with_files
 from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.files.saved_files import NO_FILES, UNLINKED
+from wetware.wasm.memory.memory_budget import without_allowance
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.resumed import ResumedProgram, initial_files, replace_files
 from wetware.wasm.runtime.fiber import Fiber
@@ -114,7 +115,8 @@ class LocalFiles:
         if saved is not None and saved.files.names_in(UNLINKED):
             whole = files.with_unlinked_of(saved.files)
             # Newer files may have taken the place of the unlinked ones, and the session must still start.
-            if saved.size + await asyncio.to_thread(whole.weight) <= self._limits.whole.memory * 3 // 4:
+            needed = without_allowance(saved.size) + await asyncio.to_thread(whole.weight)
+            if needed <= self._limits.whole.memory * 3 // 4:
                 files = whole
         snapshot = with_files(saved, files, self._limits.whole)
         snapshot.step_limits = self._limits.step

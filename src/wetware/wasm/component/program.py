@@ -66,9 +66,10 @@ class ComponentProgramBase(Program):
         linker: ComponentLinker,
         instance_bytes: int = 0,
     ) -> None:
-        super().__init__(
-            engine, bytecode, cid, size, partial(memory_budget, memories, tables, instances=instance_bytes)
+        budget = partial(
+            memory_budget, memories, tables, instances=instance_bytes, allowance=self.memory_allowance
         )
+        super().__init__(engine, bytecode, cid, size, budget)
         self.instance_bytes = instance_bytes
         self.counts = (-1, len(tables), len(memories))
         self.maps = memory_map_count(len(memories))

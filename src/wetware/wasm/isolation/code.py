@@ -179,7 +179,7 @@ class WorkerCode:
         if (
             wasi is None
             or wasi.arguments[0] != PRELOADED_PROCESS_NAME
-            or program.budget(limits.memory).memory_bytes < image.size
+            or not program.budget(limits.memory).fits_preloaded_image(image.size)
             or not image.inputs.match_setup(wasi)
         ):
             return self._owner

@@ -271,6 +271,11 @@ class IsolatedGuest:
         """The bytes that the guest has printed. Output written directly to files is counted at exit."""
         return max(self._reported_output_bytes, 0 if self._server is None else self._server.written)
 
+    @property
+    def max_memory(self) -> int:
+        """An upper bound on the memory of the guest and its subprocesses, in bytes."""
+        return self.limits.memory + self.program.memory_allowance
+
     def private_memory_bytes(self) -> int:
         """Return the guest's memory use in bytes.
 
@@ -640,13 +645,13 @@ class IsolatedGuest:
     def on_memory_size(self, count: int) -> None:
         """Record the guest's new memory size, and end the guest if that exceeds a limit."""
         # Otherwise a worker could claim all of the node's memory, without using any.
-        self.size = min(count, self.limits.memory)
+        self.size = min(count, self.max_memory)
         over = self._memory.charge_memory_growth(self)
         if over is not None:
             self.end(over)
 
     def on_total_memory(self, count: int) -> None:
-        self.total_bytes = min(count, self.limits.memory)
+        self.total_bytes = min(count, self.max_memory)
 
     def on_output_limit(self) -> None:
         self.end(Limit("output", self.output_used, self.limits.output))

@@ -401,7 +401,7 @@ class SandboxServer:
                 self._subprocesses.pop(number).report_exit(decode_exit_report(decode_json(content)).reason)
             case ToNode.USAGE if number in self._subprocesses:
                 cpu_ns, memory = _USAGE.unpack(content)
-                self._subprocesses[number].listed_usage = cpu_ns / 1e9, min(memory, self._root.limits.memory)
+                self._subprocesses[number].listed_usage = cpu_ns / 1e9, min(memory, self._root.max_memory)
             case ToNode.SLOWED:
                 self._root.slowed_at_ns = self._root.cpu_ns
             case ToNode.CONFIRMED if self._unconfirmed_kills:

@@ -166,7 +166,7 @@ class StartImages:
                 size = image.size
                 self._add(key, image, share)
                 return
-            transfer = ImageTransfer(least, min(allowed, MAX_IMAGE_BYTES))
+            transfer = ImageTransfer(least, min(allowed + program.memory_allowance, MAX_IMAGE_BYTES))
             importing = code_for_preloader(code, program.imports, key.home, transfer.file)
             try:
                 reason, said = await self._run(program, PRELOADED_PROCESS_NAME, spawner, importing)

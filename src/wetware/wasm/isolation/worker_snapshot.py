@@ -26,6 +26,7 @@ from wetware.wasm.files.saved_files import NO_FILES, SavedFiles
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, OwnedFile
+from wetware.wasm.memory.memory_budget import INTERPRETER_ALLOWANCE_BYTES
 from wetware.wasm.memory.memory_image import MemoryImage, MemoryRange, PageRun, visible_page_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import (
@@ -107,7 +108,8 @@ def create_snapshot_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
     held = OwnedFile(file)
-    os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + layout.MAX_DESCRIPTION_BYTES)
+    memory = min(limits.memory + INTERPRETER_ALLOWANCE_BYTES, layout.MAX_MEMORY_BYTES)
+    os.ftruncate(file, memory + layout.MAX_DESCRIPTION_BYTES)
     seal_size(file)
     return held
 

@@ -152,7 +152,9 @@ class _ChildProgram(PythonProgram):
         needed = max((each.minimum for each in tables), default=0) + self.instance_bytes // 16
         cap = min(budget.table_elements, needed)
         size = TABLE_ELEMENT_BYTES * sum(min(each.maximum_elements, cap) for each in tables)
-        return MemoryBudget(budget.memory_bytes, cap, budget.memory_at_first, size, budget.instances)
+        return MemoryBudget(
+            budget.memory_bytes, cap, budget.memory_at_first, size, budget.instances, budget.allowance
+        )
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:
         budget, linear = self.budget(memory), super().initial_memory_charge(memory)[1]

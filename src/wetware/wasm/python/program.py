@@ -40,6 +40,7 @@ from wetware.wasm.files.file_nodes import (
     time_zones,
 )
 from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.memory.memory_budget import INTERPRETER_ALLOWANCE_BYTES
 from wetware.wasm.memory.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SHELL_SOURCE_PREFIX
 from wetware.wasm.python.program_files import MAX_LOADED_SOURCE_BYTES, ProgramFiles
@@ -146,6 +147,7 @@ class PythonProgram(ComponentProgramBase):
     serves = True
     has_stack = True
     given_arguments = True
+    memory_allowance = INTERPRETER_ALLOWANCE_BYTES
     has_subprocesses: ClassVar[bool] = True
 
     __slots__ = (
@@ -280,7 +282,7 @@ class PythonProgram(ComponentProgramBase):
 
     def _image_fits_memory_limit(self, image: MemoryImage, fiber: Guest) -> bool:
         """Return whether an image fits within a process's memory limit."""
-        return image.size <= self.budget(fiber.limits.memory).memory_bytes
+        return self.budget(fiber.limits.memory).fits_preloaded_image(image.size)
 
     def _has_inputs(self, fiber: Guest, inputs: ImportInputs) -> bool:
         """Return whether a process's environment suits an image."""

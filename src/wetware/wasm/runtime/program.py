@@ -107,6 +107,7 @@ class Program:
         counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
         maps: The maximum number of memory maps that a process needs for its own memories.
         explains: Whether a failing process prints its own hints.
+        memory_allowance: The bytes that a process may have beyond its limit `memory` (`memory_budget.py`).
         has_stack: Whether the host can read where a process is (`python/stack_reader.py`).
         serves: Whether the program can handle HTTP requests (`guest/serving`, `wasi2/http/incoming.py`).
         serves_once: Whether a process handles only one request.
@@ -124,6 +125,7 @@ class Program:
     is_component: ClassVar[bool] = False
     is_subprocess: ClassVar[bool] = False
     has_loopback: ClassVar[bool] = True
+    memory_allowance: ClassVar[int] = 0
     # For compatibility with earlier versions, in which the engine could not measure every program's memory.
     memory: ClassVar[bytes | None] = None
     opaque: ClassVar[bool] = False
