@@ -1,8 +1,8 @@
 """Divides a process's memory limit between its memories, its tables and its instances.
 
-The host counts memories as they grow (`memories.py`). Tables are bounded by wasmtime's store limiter, which
-applies one element cap to each of them. So the largest safe cap is derived from the module's declarations,
-and the bytes that all tables could reach under it are set aside.
+The host counts memories as they grow (`runtime/memories.py`). Tables are bounded by wasmtime's store limiter,
+which applies one element cap to each of them. So the largest safe cap is derived from the module's
+declarations, and the bytes that all tables could reach under it are set aside.
 
 Invariants:
 
@@ -17,8 +17,9 @@ Invariants:
    declares. Other programs have none. It extends only the limit `memory`: the node and `total_memory` count
    private memory, which leaves out the interpreter's shared image already (`node_memory.py`).
 
-Large native stacks (`stacks.py`) and the host's objects (`host_memory.py`) share the memories' part of the
-limit. The heap of garbage-collected objects is not counted: an engine that enables it must bound it itself.
+Large native stacks (`runtime/stacks.py`) and the host's objects (`host_memory.py`) share the memories' part
+of the limit. The heap of garbage-collected objects is not counted: an engine that enables it must bound it
+itself.
 """
 
 from __future__ import annotations

@@ -86,7 +86,7 @@ MAX_BYTECODE_CACHE_BYTES: Final = 64 << 20
 
 _NULL_PAGE: Final = bytes(1024)
 """The content of the lowest addresses. They are the far end of the C stack, whose last 8 KiB CPython keeps in
-reserve (`c_stack.py`). Reporting a `RecursionError` uses part of that reserve, so this must be smaller."""
+reserve (`patches/c_stack.py`). Reporting a `RecursionError` uses part of it, so this must be smaller."""
 _NULL_POINTER_WRITE_MESSAGE: Final = "was ended because native code ignored a failed allocation"
 
 _TEXT, _UTF_8 = string(), string(form="utf-8")

@@ -74,7 +74,7 @@ class CoreModuleProperties:
     Attributes:
         wasi: The names of the WASI preview 1 functions that it imports.
         exports_memory: Whether it exports "memory", which every call that passes a pointer needs.
-        defers_start: Whether its start function was turned into an export (`preparation.py`).
+        defers_start: Whether its start function was turned into an export (`rewrites/preparation.py`).
         buffers_output: Whether an export named `BUFFER_MEMORY_EXPORT` can only be the host's own addition.
     """
 
@@ -92,10 +92,10 @@ class Program:
         size: The number of source bytes.
         engine: The engine that the program belongs to.
         brief: Whether the first time slices of its recent processes were short (invariant 1 of
-            `loop_thread.py`).
+            `scheduling/loop_thread.py`).
         first_ns: The duration of the first time slice of its latest process, in nanoseconds.
         debt: A penalty for blocking the event loop: the number of nanoseconds for which the program's
-            processes must run on runner threads instead (invariant 3 of `loop_thread.py`).
+            processes must run on runner threads instead (invariant 3 of `scheduling/loop_thread.py`).
         can_talk: Whether a process could use a channel to its host.
         has_sockets: Whether a process could use a granted network, through sockets or wasi:http.
         accepts: Whether a process obtains its channel by accepting on a listening socket.
