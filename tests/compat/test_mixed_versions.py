@@ -322,7 +322,7 @@ await login()
     assert "its result has a handle, which needs wetware 0.4" in result.stderr
 
 
-async def test_previous_release_refuses_ports_and_keeps_templates_private(tmp_path):
+async def test_node_of_0_3_refuses_ports_and_keeps_templates_private(tmp_path):
     new_env = environment(ROOT, tmp_path)
     ww(new_env, "whoami", "--id")
     old_env = environment(checkout_or_skip(12), tmp_path)
