@@ -1,9 +1,10 @@
 """Writes data with one version of wetware, for the tests of all later versions to read.
 
-    python tests/compat/versions.py 13 tests/compat/make_data.py /tmp/data_v13
+    python tests/compat/versions.py N tests/compat/make_data.py /tmp/data_vN
 
-That fills the folder, and packs it as `/tmp/data_v13.tar.xz`. Move the archive to `tests/compat/`. A store
-records its path, so write the folder outside your home directory.
+N is the format that you are adding: this script imports modules by their current paths. It fills the folder,
+and packs it as `/tmp/data_vN.tar.xz`. Move the archive to `tests/compat/`. A store records its path, so write
+the folder outside your home directory.
 
 The archive contains:
 
@@ -98,8 +99,8 @@ from wetware.services.pubsub.packed_messages import pack_messages
 from wetware.services.pubsub.signed_batches import SIGNATURE_DOMAIN
 from wetware.serving.routed_addresses import RoutedAddresses
 from wetware.tokens.credentials import Credential
-from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.compiled_cache import CompiledCache
+from wetware.wasm.binary.cid import Cid
+from wetware.wasm.compiling.compiled_cache import CompiledCache
 from wetware.work.core.records import RecordKey
 from wetware.work.core.replicas import REPLICA_PREFIX
 from wetware.work.endpoints import Endpoint, endpoint_key

@@ -5,7 +5,7 @@ A session's files must survive the end of its process, so something outside that
     any state -- a process is launched --> Starting -- its node mirrors the files --> Tracked
     Starting -- the files are not needed, or cannot be mirrored --> Untracked -- `%restart` --> Tracked
     any state -- the process is ended, to continue in another one --> InTransit
-    any state -- the session sleeps, expires or closes --> Untracked
+    any state -- the session sleeps, expires, closes, or ends with its process --> Untracked
 
 The *place* (`place.py`) has the last save. Each state with files also says whether the place has the files
 with which the process began. It lacks them if they came straight from an earlier process.
@@ -37,7 +37,7 @@ __all__ = [
 class Untracked:
     """The owner holds no files: there is no process, or its files end with it.
 
-    Invariant: a session that continues from here has only what its place has.
+    Invariant: if a process ends in this state, the next one has only what the place has.
     """
 
 
