@@ -1,8 +1,4 @@
-"""Keeps former import paths working: they return the moved module, with a `DeprecationWarning`.
-
-`MOVED_MODULES` lists every moved module that an earlier version documented, or whose classes its public API
-returned or raised, because a pickle names a class by its module. `tests/compat` imports them all.
-"""
+"""Keeps former import paths working: they return the moved module. `tests/compat` imports them all."""
 
 from __future__ import annotations
 
@@ -17,11 +13,9 @@ if TYPE_CHECKING:
     from importlib.abc import Loader
     from types import ModuleType
 
-__all__ = ["MOVED_MODULES", "install"]
+__all__ = ["MOVED_MODULES", "PICKLED_MODULES", "install"]
 
 MOVED_MODULES: Final = {
-    "base.declared_fields": "base.values.declared_fields",
-    "base.private_directory": "base.system.private_directory",
     "capnp.exceptions": "capnp.rpc.exceptions",
     "capnp.membrane": "capnp.rpc.membrane",
     "capnp.vat": "capnp.rpc.vat",
@@ -54,6 +48,16 @@ MOVED_MODULES: Final = {
     "services.topic": "services.pubsub.topic",
     "services.work": "work",
     "services.work.secrets": "work.node.secret_store",
+}
+"""Old path -> new path, both below `wetware`. The modules of a package move with it.
+
+An earlier version has documented these modules, or returned their classes. Importing one gives a
+`DeprecationWarning`.
+"""
+
+PICKLED_MODULES: Final = {
+    "base.declared_fields": "base.values.declared_fields",
+    "base.private_directory": "base.system.private_directory",
     "spawn.call_errors": "spawn.calls.call_errors",
     "spawn.exports": "spawn.calls.exports",
     "spawn.handles": "spawn.calls.handles",
@@ -74,11 +78,17 @@ MOVED_MODULES: Final = {
     "wasm.sandbox_access": "wasm.posix.sandbox_access",
     "wasm.wasi.setup": "wasm.runtime.wasi_setup",
 }
-"""Old path -> new path, both below `wetware`. The modules of a package move with it."""
+"""Likewise, for undocumented modules that define errors or public objects, which a pickle names by module.
+
+They give no warning: a program that loads such a pickle has no import to correct, and may treat warnings as
+errors.
+"""
 
 
 def _new_path(old: str) -> str | None:
     """Return a module's new import path, or None if neither the module nor a parent package has moved."""
+    if old in PICKLED_MODULES:
+        return PICKLED_MODULES[old]
     package = old
     while package:
         if package in MOVED_MODULES:
@@ -116,11 +126,13 @@ class _MovedFinder:
         path: Sequence[str] | None = None,  # noqa: ARG002 - required by the protocol
         target: ModuleType | None = None,  # noqa: ARG002 - required by the protocol
     ) -> ModuleSpec | None:
-        new = _new_path(fullname.removeprefix("wetware.")) if fullname.startswith("wetware.") else None
+        old = fullname.removeprefix("wetware.")
+        new = _new_path(old) if fullname.startswith("wetware.") else None
         if new is None:
             return None
         new = f"wetware.{new}"
-        warnings.warn(f"{fullname} has moved: import {new}", DeprecationWarning, stacklevel=2)
+        if old not in PICKLED_MODULES:
+            warnings.warn(f"{fullname} has moved: import {new}", DeprecationWarning, stacklevel=2)
         return ModuleSpec(fullname, cast("Loader", _MovedModuleLoader(new)))
 
 

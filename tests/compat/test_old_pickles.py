@@ -12,9 +12,10 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("version", [version for version in FORMATS if version >= 13])
-def test_pickles_of_an_earlier_version_load_with_their_attributes(version, tmp_path):
+def test_pickles_of_an_earlier_version_load_with_their_attributes_and_without_a_warning(version, tmp_path):
     path = recorded(version) / "pickles.json"
-    loaded = json.loads(run_program(environment(ROOT, tmp_path), "pickles.py", "read", path))
+    env = environment(ROOT, tmp_path, PYTHONWARNINGS="error")
+    loaded = json.loads(run_program(env, "pickles.py", "read", path))
     changed = [
         f"{label} was {facts}, and is {loaded[label]}"
         for label, (_, facts) in json.loads(path.read_text(encoding="utf-8")).items()
