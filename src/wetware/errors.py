@@ -15,10 +15,12 @@ Invariants:
 3. A message states the problem and the remedy, in lower case and without a final full stop.
 4. A peer gets the message, the code and the fields of a limit: never a traceback, a file path or a secret.
 
-This module imports nothing, so that every package and every guest can use it.
+This module imports nothing of wetware, so that every package and every guest can use it.
 """
 
 from __future__ import annotations
+
+import copyreg
 
 __all__ = [
     "BrokenError",
@@ -50,6 +52,11 @@ class WetwareError(Exception):
         """Set `error_code`, and return this error."""
         self.error_code = code
         return self
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # By default, `pickle` and `copy` pass the message to the constructor, which may expect other values.
+        create = copyreg.__newobj__  # type: ignore[attr-defined]  # the stubs lack it
+        return create, (type(self), *self.args), vars(self)
 
 
 class LocalError(WetwareError):
