@@ -3,10 +3,13 @@
 from collections import deque
 
 from wetware.capnp.rpc.core.agenda import CallbackQueue
+from wetware.capnp.rpc.core.call_queue import ShortageState
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE
 from wetware.capnp.rpc.core.connection import promise
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.core.trace import describe
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.wire.builder import StructBuilder
 from wetware.capnp.wire.framing import Framer
 from wetware.capnp.wire.message import MessageBuilder
@@ -52,8 +55,13 @@ class SimVat:
     # the core's Host
 
     def start(self, call):
-        if not call.done:
-            self.inbox.append(call)
+        if call.interface_id == PROBE_INTERFACE:
+            call.finish(None, UnimplementedError("no such interface"))
+        elif not call.done:
+            self.receive(call)
+
+    def receive(self, call):
+        self.inbox.append(call)
 
     def on_server_unreferenced(self, server):
         self.dropped_objects.append(server)
@@ -121,6 +129,15 @@ class SimLink:
             self.peers[vat.name].end("the link was cut")
             self.peers[vat.name].take_bytes()
 
+    def tick(self):
+        """Let a second pass for flow control; return whether calls were waiting."""
+        flows = [peer.connection.flow for peer in self.peers.values() if peer.connection.flow.waiting]
+        for flow in flows:
+            if flow.tick() and flow._for_calls.state is ShortageState.CHECKING:
+                # With only a few slots, calls that are forwarded in a circle can fill each connection on it.
+                flow._for_calls.state = ShortageState.STALLED
+        return bool(flows)
+
     def connection(self, name):
         return self.peers[name].connection
 
@@ -132,6 +149,7 @@ class SimLink:
             "imports": len(c.imports.entries),
             "exports": len(c.exports.entries),
             "embargoes": len(c.embargoes.entries),
+            "waiting": c.flow.waiting,
         }
         return {table: size for table, size in sizes.items() if size}
 

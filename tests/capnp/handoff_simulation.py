@@ -23,17 +23,16 @@ class RecordingVat(HandoffVat):
         super().__init__(name, level=level)
         self.sim = sim
 
-    def start(self, call):
-        if not call.done:
-            if call.method_id == NOTE:
-                self.sim.record(self, call)
-                call.finish(content(), None)
-            else:
-                self.inbox.append(call)
+    def receive(self, call):
+        if call.method_id == NOTE:
+            self.sim.record(self, call)
+            call.finish(content(), None)
+        else:
+            self.inbox.append(call)
 
 
 class HandoffSim(Sim):
-    def __init__(self, seed, steps, log=None):
+    def __init__(self, seed, steps, log=None, limits=None):
         self.random = chance = random.Random(seed)
         names = "abcde"[: chance.randint(3, 5)]
         old = chance.choice(names) if chance.random() < 0.3 else None
@@ -45,7 +44,7 @@ class HandoffSim(Sim):
         if chance.random() < 0.3:
             pairs.append(chance.choice(pairs))  # two vats that have dialled each other at the same time
         tail_calls = chance.random() < 0.7
-        self.links = [join(a, b, self.roots, log, tail_calls=tail_calls) for a, b in pairs]
+        self.links = [join(a, b, self.roots, log, tail_calls=tail_calls, limits=limits) for a, b in pairs]
         for vat in self.vats:
             for refusals in (vat.unreachable, vat.denied):
                 if chance.random() < 0.1:
@@ -183,7 +182,7 @@ class HandoffSim(Sim):
                     vat.dials.pop()()
                 while self.promises[vat.name]:
                     self.promises[vat.name].pop()[0].resolve(self.roots[vat.name])
-            if not busy:
+            if not (busy or sum(link.tick() for link in self.links)):
                 return
         raise AssertionError("the vats do not come to rest")
 
@@ -219,6 +218,6 @@ class HandoffSim(Sim):
         assert not failed, f"the notes {failed} failed without a fault"
 
 
-def run(seed, steps=200, log=None):
+def run(seed, steps=200, log=None, limits=None):
     Ref.count = 0
-    return HandoffSim(seed, steps, log)
+    return HandoffSim(seed, steps, log, limits)

@@ -125,3 +125,13 @@ def tables(connection):
         for name in ("questions", "answers", "imports", "exports", "embargoes")
         if getattr(core, name).entries
     }
+
+
+async def burst_beyond_the_window(echo):
+    """Make more calls than may be unread. The ping is sent only after the peer has answered a probe."""
+    calls = [echo.ping(n=n) for n in range(9000)]
+    assert [(await call).n for call in calls] == list(range(1, 9001))
+    polls = [echo.wait() for _ in range(5000)]
+    assert (await echo.ping(n=1)).n == 2
+    for poll in polls:
+        poll.cancel()

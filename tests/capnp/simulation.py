@@ -42,15 +42,14 @@ class RecordingVat(SimVat):
         super().__init__(name)
         self.sim = sim
 
-    def start(self, call):
-        if not call.done:
-            if call.method_id == NOTE:
-                self.sim.record(self, call)
-            self.inbox.append(call)
+    def receive(self, call):
+        if call.method_id == NOTE:
+            self.sim.record(self, call)
+        self.inbox.append(call)
 
 
 class Sim:
-    def __init__(self, seed, steps=120, *, log=None):
+    def __init__(self, seed, steps=120, *, log=None, limits=None):
         self.random = random.Random(seed)
         self.seed = seed
         self.vats = [RecordingVat(name, self) for name in "abc"]
@@ -58,7 +57,8 @@ class Sim:
         a, b, c = self.vats
         tail_calls = self.random.random() < 0.7
         self.links = [
-            SimLink(x, y, self.roots, log, tail_calls=tail_calls) for x, y in ((a, b), (b, c), (c, a))
+            SimLink(x, y, self.roots, log, tail_calls=tail_calls, limits=limits)
+            for x, y in ((a, b), (b, c), (c, a))
         ]
         self.refs = {vat.name: [] for vat in self.vats}
         self.promises = {vat.name: [] for vat in self.vats}
@@ -230,7 +230,7 @@ class Sim:
                 while self.promises[vat.name]:
                     self.promises[vat.name].pop()[0].resolve(self.roots[vat.name])
                     busy = True
-            if not busy:
+            if not (busy or sum(link.tick() for link in self.links)):
                 break
         else:
             raise AssertionError("the vats do not come to rest")
@@ -264,6 +264,6 @@ class Sim:
                 assert key in delivered, f"the note {key} was answered and not delivered"
 
 
-def run(seed, steps=120, log=None):
+def run(seed, steps=120, log=None, limits=None):
     Ref.count = 0
-    return Sim(seed, steps, log=log)
+    return Sim(seed, steps, log=log, limits=limits)

@@ -24,6 +24,11 @@ def limited(**limits):
     return link, a, b, root
 
 
+def awaited(answer):
+    answer.listen(lambda _: None)
+    return answer
+
+
 def test_calls_beyond_the_limit_are_refused_and_leave_no_state():
     link, a, b, root = limited(calls_in=10)
     answers = [root.send(INTERFACE, 0, content(a.object("x"))) for _ in range(30)]
@@ -78,8 +83,13 @@ def test_total_size_of_waiting_calls_is_limited():
 
 
 def test_number_of_outstanding_questions_is_limited():
-    _link, _a, _b, root = limited(questions=5)
+    link, _a, _b, root = limited(questions=5)
     answers = [root.send(INTERFACE, 0, content()) for _ in range(8)]
+    answers = [awaited(answer) for answer in answers]
+    link.settle()
+    assert not any(answer.done for answer in answers)
+    while link.tick():
+        link.settle()
     assert [answer.done for answer in answers] == [False] * 5 + [True] * 3
     assert all(isinstance(answer.failure, OverloadedError) for answer in answers[5:])
 
@@ -113,17 +123,18 @@ def test_import_limit_applies_to_capabilities_in_both_calls_and_results():
 
 
 def test_data_sent_to_a_peer_that_does_not_read_stays_within_the_budget():
-    link, _a, _b, root = limited(send_bytes=50_000)
+    link, _a, b, root = limited(send_bytes=50_000)
     answers = [root.send(INTERFACE, 0, content(text="x" * 20_000)) for _ in range(10)]
-    assert [answer.done for answer in answers] == [False] * 3 + [True] * 7
-    assert isinstance(answers[-1].failure, OverloadedError)
+    assert link.peers["a"].encoder.queued_bytes < 70_000
     link.settle()
-    again = root.send(INTERFACE, 0, content(text="x" * 20_000))
-    assert not again.done
+    while link.tick():
+        link.settle()
+    assert len(b.inbox) == 10
+    assert not any(answer.done for answer in answers)
 
 
 def test_calls_fail_as_overloaded_if_the_caller_does_not_read_their_results():
-    link, _a, b, root = limited(send_bytes=50_000)
+    link, _a, b, root = limited(send_bytes=10_000, reply_bytes=50_000)
     answers = [root.send(INTERFACE, 0, content()) for _ in range(10)]
     link.settle()
     while b.inbox:
@@ -132,6 +143,7 @@ def test_calls_fail_as_overloaded_if_the_caller_does_not_read_their_results():
     link.settle()
     assert sum(isinstance(answer.failure, OverloadedError) for answer in answers) == 7
     assert sum(answer.failure is None for answer in answers) == 3
+    assert "the caller is not reading" in str(answers[-1].failure)
 
 
 def test_a_message_that_is_too_large_is_refused_by_its_sender():

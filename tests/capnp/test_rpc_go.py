@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from lab import Lab, as_echo, tables
+from lab import Lab, as_echo, burst_beyond_the_window, tables
 from lab_capnp import Counter, Echo
 from waiting import until
 
@@ -109,6 +109,11 @@ async def test_python_client_works_with_a_go_server(program, tmp_path):
         with pytest.raises(DisconnectedError):
             await echo.wait()
         assert not tables(connection)
+
+
+async def test_calls_to_a_go_server_wait_for_room_and_its_long_polls_hold_up_none(program, tmp_path):
+    async with go_server(program, tmp_path) as (connection, _process):
+        await burst_beyond_the_window(connection.bootstrap(Echo))
 
 
 async def test_go_client_works_with_a_python_server(program, tmp_path):

@@ -15,7 +15,7 @@ from waiting import until
 capnp = pytest.importorskip("capnp", reason="pycapnp is not installed")
 
 import lab_pycapnp  # noqa: E402 - only where pycapnp is
-from lab import Lab, as_echo, tables  # noqa: E402
+from lab import Lab, as_echo, burst_beyond_the_window, tables  # noqa: E402
 from lab_capnp import Counter, Echo  # noqa: E402
 
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError  # noqa: E402
@@ -153,6 +153,11 @@ async def test_many_concurrent_calls_to_a_pycapnp_server_complete(their_server):
     echo = their_server.connection.bootstrap(Echo)
     calls = [echo.ping(n=n) for n in range(3000)]
     assert [(await call).n for call in calls] == list(range(1, 3001))
+
+
+@pytest.mark.slow
+async def test_calls_to_a_pycapnp_server_wait_for_room_and_its_long_polls_hold_up_none(their_server):
+    await burst_beyond_the_window(their_server.connection.bootstrap(Echo))
 
 
 async def test_killing_the_server_fails_calls_in_flight(their_server):

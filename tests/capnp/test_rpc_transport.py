@@ -16,7 +16,7 @@ from wetware.capnp.client import unbatched
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
-from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
+from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, ClosedError, LocalError
@@ -515,7 +515,7 @@ async def test_one_connection_cannot_starve_another(tmp_path):
         assert len(await reading) > 5000
 
 
-async def test_call_fails_if_the_peer_does_not_read(tmp_path):
+async def test_calls_wait_in_their_sender_if_the_peer_does_not_read(tmp_path):
     limits = Limits(send_bytes=1 << 20, message_bytes=1 << 20)
 
     silent = socket.socket(socket.AF_UNIX)
@@ -524,11 +524,13 @@ async def test_call_fails_if_the_peer_does_not_read(tmp_path):
     async with Vat(options=Options(limits=limits)) as vat:
         echo = (await vat.connect_unix(str(tmp_path / "q"))).bootstrap(Echo)
         calls = [echo.blob(data=bytes(256 << 10)) for _ in range(40)]
-        with pytest.raises(OverloadedError, match="the peer is not reading"):
+        (connection,) = vat.connections
+        assert connection.link.peer.encoder.queued_bytes < 2 << 20
+        assert not any(call.done for call in calls)
+        connection.kill()
+        with pytest.raises(DisconnectedError) as raised:
             await calls[-1]
-        assert sum(call.done for call in calls) >= 10
-        for connection in list(vat.connections):
-            connection.kill()
+        assert "may have happened" not in str(raised.value)
     silent.close()
 
 

@@ -104,6 +104,7 @@ class HandlerTask:
                 self.streaming.end(None)
         finally:
             error = None  # as in `_resume`
+            self.call = None  # or its results would stay until the next loop iteration, with all others
 
     def _fail_call(self, call: LocalCall, failure: BaseException) -> None:
         """Fail a call. If it is an uncancelled streaming call, later calls to the same object fail too."""

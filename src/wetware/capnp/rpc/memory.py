@@ -5,8 +5,8 @@ Invariants:
 1. The other end handles sent messages in order, in a later turn of the loop, as over a network.
 2. A `Pipe` has no transport: its owner receives the outgoing bytes and supplies the incoming ones. Guests'
    connections are pipes.
-3. If the owner takes no bytes, a pipe fills only up to its limits: calls then fail with `overloaded`, and
-   `feed` accepts no more.
+3. If the owner takes no bytes, a pipe fills only up to its limits: calls then wait, and `feed` accepts no
+   more.
 """
 
 
@@ -14,7 +14,7 @@ Invariants:
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.transport import Link
@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.transport import Options
 
 __all__ = ["MemoryLink", "Pipe"]
+
+_MAX_RESUMED_BYTES: Final = 1 << 20
+"""The size of the chunks in which a pipe passes on its queue. Bytes in its owner do not count as unsent."""
 
 
 class MemoryLink(Link):
@@ -145,9 +148,10 @@ class Pipe(Link):
         """Resume sending, because the pipe's output callback (`put`) accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
-        if self._unsent:
-            held, self._unsent = self._unsent, bytearray()
-            self.send([held])
+        while self._unsent and not (self._full or self._is_shut_down):
+            chunk = self._unsent[:_MAX_RESUMED_BYTES]
+            del self._unsent[:_MAX_RESUMED_BYTES]
+            self.send([chunk])
         self.drained()
 
     def send(self, pieces: list[Any]) -> None:

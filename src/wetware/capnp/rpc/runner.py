@@ -35,6 +35,7 @@ from wetware.capnp.rpc.handler_task import HandlerTask, settle_with_error, settl
 from wetware.capnp.rpc.streaming_order import blocks_other_calls, streaming_order_of
 from wetware.capnp.rpc.turns import WriteBatcher
 from wetware.capnp.wire.message import MessageBuilder
+from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -135,7 +136,11 @@ class Runner:
             return
         # Untyped, or compiled code would reject the stand-in for a message that `host/direct_calls.py` sends.
         content: Any = params
-        reader = content.reader()
+        try:
+            reader = content.reader()
+        except (WetwareError, MemoryError) as failure:  # a `DeferredContent` is built only now
+            call.finish(None, failure)
+            return
         call.sender, call.tag = reader.sender, reader.tag
         handler: Coroutine[Any, Any, Any] = method[1](server, reader, call)
         call.params = None

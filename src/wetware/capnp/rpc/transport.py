@@ -8,7 +8,7 @@ Invariants:
 2. At most `messages_per_turn` messages are handled per iteration, and reading pauses while many are queued.
 3. While more than `pause_bytes` of answers are unsent, the peer's messages are not handled. They are still
    read, up to `send_bytes`, or two vats with many answers for each other would deadlock. Outgoing calls do
-   not count here. Beyond `send_bytes`, calls and answers fail with `overloaded`.
+   not count here: they wait for room (`core/flow_control.py`), whose timer runs here.
 4. A peer is disconnected if it is silent for `keep_alive` and then ignores a ping for `patience`, if it reads
    nothing for `patience` while bytes are queued, or if a message takes longer than `message_deadline`. The
    ping is an undefined message, which every peer echoes (rpc.capnp, `Message.unimplemented`).
@@ -21,6 +21,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import logging
 import socket
 import time
 from contextlib import suppress
@@ -29,6 +30,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.native import mypyc_attr
 from wetware.base.steps import POLL_INTERVAL_SECONDS, QUEUES, Place, UnfinishedError, briefly, in_turns
+from wetware.capnp.rpc.core.flow_control import REPORT_SECONDS
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -42,6 +44,11 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.runner import Runner
 
 __all__ = ["Link", "Options", "StreamLink"]
+
+_log: Final = logging.getLogger("wetware.capnp")
+
+FLOW_TICK_SECONDS = 1.0
+"""The interval between the calls of `FlowControl.tick`."""
 
 _MAX_QUEUED_BYTES: Final = 1 << 20
 """The size of queued incoming messages beyond which reading pauses."""
@@ -126,6 +133,9 @@ class Link:
         self._handling = False
         self._work_scheduled = False
         self._copy: tuple[asyncio.Task[None], Place] | None = None
+        self._flow_timer: asyncio.TimerHandle | None = None
+        self._has_reported_waiting = False
+        self.peer.connection.flow.on_waiting = self.on_calls_waiting
 
     # --- for the transports
 
@@ -164,7 +174,12 @@ class Link:
     def blocked(self) -> bool:
         """Whether this side has paused reading, because the peer leaves the results of its calls unread."""
         encoder = self.peer.encoder
-        return bool(encoder.backlog) and encoder.queued_result_bytes > self.options.limits.pause_bytes
+        limits = self.options.limits
+        if not encoder.backlog or encoder.queued_result_bytes <= limits.pause_bytes:
+            return False
+        # If each side has more results for the other than that one holds, both would wait forever.
+        must_take_results = self.peer.held > limits.send_bytes and self.peer.connection.questions.entries
+        return not must_take_results or encoder.queued_other_bytes > limits.pause_bytes
 
     @property
     def should_read(self) -> bool:
@@ -176,6 +191,7 @@ class Link:
 
     def drained(self) -> None:
         """Resume handling queued messages, because the transport has flushed its write buffer."""
+        self.peer.connection.flow.resume()
         if self.peer.held and not self._work_scheduled and not self.blocked:
             self._work_scheduled = True
             self.runner.loop.call_soon(self._process_queued_messages)
@@ -184,6 +200,8 @@ class Link:
     def ended(self, why: str) -> None:
         """End the connection, because the peer's byte stream has ended."""
         self.peer.end(why)
+        if self._flow_timer is not None:
+            self._flow_timer.cancel()
         self.flush()
         self.close_gracefully()
         if not self.closed.done():
@@ -210,6 +228,28 @@ class Link:
 
     def update_flow_control(self) -> None:
         """Pause or resume reading according to `should_read`."""
+
+    # --- waiting calls
+
+    def on_calls_waiting(self) -> None:
+        """Start the timer of flow control, because a call has to wait."""
+        if self._flow_timer is None:
+            self._flow_timer = self.runner.loop.call_later(FLOW_TICK_SECONDS, self._tick)
+
+    def _tick(self) -> None:
+        self._flow_timer = None
+        flow = self.peer.connection.flow
+        stuck = flow.tick()
+        if stuck and not self._has_reported_waiting:
+            self._has_reported_waiting = True
+            _log.warning(
+                "%d calls have waited for %d s without progress, and keep waiting: their receiver is busy or "
+                "paused, or its running calls wait for one of them. Use timeouts, or fewer calls at once",
+                stuck,
+                REPORT_SECONDS,
+            )
+        if flow.waiting:
+            self.on_calls_waiting()
 
     # --- turns
 

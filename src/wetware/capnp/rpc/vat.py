@@ -139,6 +139,7 @@ class Connection:
     async def close(self) -> None:
         """Close gracefully: wait briefly for open handoffs, then send all pending output."""
         self.link.runner.agenda.run()
+        self.link.peer.connection.flow.send_unawaited()
         handoff = self.link.peer.connection.handoff
         if handoff is not None and handoff.has_outgoing_handoffs:
             with contextlib.suppress(TimeoutError):

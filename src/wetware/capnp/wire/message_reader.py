@@ -20,7 +20,7 @@ from wetware.capnp.wire.segments import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.capnp.client import Client
     from wetware.capnp.wire.arena import Arena
@@ -64,9 +64,10 @@ class Sender:
         on_growth: called with each increase of `decoded_bytes`.
         on_cpu: called with the nanoseconds of each step of work on its large messages.
         account: the account whose turns those steps take (`base/steps.py`).
+        wait_for_room: awaited with the size of a large reply, before the sender is charged for it.
     """
 
-    __slots__ = ("account", "decoded_bytes", "max_elements", "on_cpu", "on_growth")
+    __slots__ = ("account", "decoded_bytes", "max_elements", "on_cpu", "on_growth", "wait_for_room")
 
     def __init__(self, max_elements: int) -> None:
         self.max_elements = max_elements
@@ -74,6 +75,7 @@ class Sender:
         self.account: str | None = None
         self.on_cpu: Callable[[int], None] | None = None
         self.on_growth: Callable[[int], None] | None = None
+        self.wait_for_room: Callable[[int], Awaitable[None]] | None = None
 
     def charge(self, size: int) -> None:
         """Add `size` to `decoded_bytes`. A negative size releases a charge."""

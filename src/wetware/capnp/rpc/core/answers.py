@@ -15,14 +15,17 @@ Invariants:
 7. Whatever an entry keeps alive counts in `bytes_in` until the call settles, and then in `bytes_kept`.
 8. A call whose pipelined promise was passed on survives its cancellation, but only a few small ones survive
    their connection.
+9. Results wait in the transport until the caller reads them, up to `reply_bytes`. A write may end the
+   connection, so the tables are updated first.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Path
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, BrokenCap, Path, failed_answer
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
+from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, size_of
 from wetware.capnp.rpc.core.questions import Question
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 from wetware.capnp.rpc.core.wire import (
@@ -35,7 +38,7 @@ from wetware.capnp.rpc.core.wire import (
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_error_for_peer
+from wetware.capnp.rpc.exceptions import FailedError, OverloadedError, ProtocolError, encode_error_for_peer
 from wetware.capnp.wire.message_reader import MessageReader, Sender
 from wetware.errors import WetwareError
 
@@ -47,13 +50,11 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.connection import Connection
 
-__all__ = ["AnswerEntry", "Answers"]
+__all__ = ["AnswerEntry", "Answers", "unread_replies_message"]
 
 _OVERLOADED_KIND = 1
 _MAX_SURVIVING_CALLS = 32
 _MAX_SURVIVING_BYTES = 256 << 10
-_CAPABILITY_BYTES = 512
-"""The memory of one capability in params, or of one pipelined promise. Its encoding is far smaller."""
 
 
 class AnswerEntry:
@@ -120,9 +121,9 @@ class AnswerEntry:
         if isinstance(target, RemotePromise):
             target.mark_used()
         question = connection.questions.send_call(
-            target.address(), interface_id, method_id, content, 0, YOURSELF
+            target, target.address(), interface_id, method_id, content, 0, YOURSELF
         )
-        if isinstance(question, Question):
+        if isinstance(question, Question) and not question.done:
             question.tail = True
             self.tail = question
             self.returned = True
@@ -143,9 +144,9 @@ class AnswerEntry:
         self.returned = True
         self._send_return()
         if self.id in answers.entries and self.answer is not None:
-            self.kept = _size_of(self.answer.content) + (self.size if self.paths else 0)
+            self.kept = size_of(self.answer.content) + (self.size if self.paths else 0)
             if self.content is not self.answer.content:
-                self.kept += _size_of(self.content)
+                self.kept += size_of(self.content)
             answers.bytes_kept += self.kept
 
     def _send_return(self) -> None:
@@ -174,22 +175,29 @@ class AnswerEntry:
                     or len(connection.exports.entries) + len(caps) > limits.exports
                 )
             ):
-                refusal = answers.results_limit_error(len(caps))
+                refusal = answers.results_limit_error(len(caps), size_of(content))
                 if refusal is not None:
+                    self.answer = failed_answer(
+                        OverloadedError(refusal)
+                    )  # or the results would stay in memory
                     wire.exception(self.id, _OVERLOADED_KIND, refusal, release_params=False, no_finish=False)
                     return
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps)
+                self.content = content
+                self.descriptors = descriptors
+            else:
+                del answers.entries[self.id]
             wire.results(self.id, content, descriptors, no_finish=not descriptors)
         except (WetwareError, MemoryError) as failure:  # a guest survives the latter, so it must answer
+            self.content = None
+            self.descriptors = ()
             connection.exports.release_descriptors(descriptors)
-            wire.exception(self.id, *encode_error_for_peer(failure), release_params=False, no_finish=False)
-            return
-        if descriptors:
-            self.content = content
-            self.descriptors = descriptors
-        else:
-            del answers.entries[self.id]
+            if connection.error is None:
+                answers.entries[self.id] = self
+                wire.exception(
+                    self.id, *encode_error_for_peer(failure), release_params=False, no_finish=False
+                )
 
     def caller_hosted_descriptor(self, path: Path) -> Descriptor | None:
         """Return the `CapDescriptor` that the caller received for the capability at `path` in the results.
@@ -271,15 +279,16 @@ class Answers:
             or self.bytes_in + size > limits.call_bytes_in
             or self.bytes_kept > limits.answer_bytes
         ):
-            size += len(descriptors) * _CAPABILITY_BYTES
+            size += len(descriptors) * CAPABILITY_BYTES
             refusal = self._refuse_call(size, len(descriptors))
             if refusal is not None:
                 connection.wire.exception(
                     number, _OVERLOADED_KIND, refusal, release_params=True, no_finish=True
                 )
                 return
+        is_probe = interface_id == PROBE_INTERFACE
         watch = self.watch
-        if watch is not None:
+        if watch is not None and not is_probe:
             watch(interface_id, method_id)
         if descriptors:
             content.caps = connection.imports.receive_all(descriptors)
@@ -291,7 +300,9 @@ class Answers:
         self.running += 1
         self.bytes_in += size
         answer: Answer | None = None
-        if cap.__class__ is not LocalCap:
+        if is_probe:
+            answer = cap.resolved().probe()
+        elif cap.__class__ is not LocalCap:
             cap = cap.resolved()
             if cap.connection is connection:
                 answer = entry.tail_call(cap, interface_id, method_id, content)
@@ -389,7 +400,7 @@ class Answers:
             if len(entry.paths) >= limit:
                 raise ProtocolError(f"answer {entry.id} has more than {limit} pipelined capabilities")
             entry.paths.add(path)
-            size = _CAPABILITY_BYTES + 40 * len(path)
+            size = CAPABILITY_BYTES + 40 * len(path)
             entry.size += size
             self.bytes_in += size
 
@@ -418,12 +429,13 @@ class Answers:
         for answer in surviving.values():
             answer.force_cancel()
 
-    def results_limit_error(self, caps: int) -> str | None:
-        """Return why results with this many capabilities would exceed a limit, or None."""
+    def results_limit_error(self, caps: int, size: int) -> str | None:
+        """Return why results of this size, with this many capabilities, would exceed a limit, or None."""
         connection = self._connection
         limits = connection.limits
-        if connection.wire.queued_bytes > limits.send_bytes:
-            return f"the caller is not reading: {connection.wire.queued_bytes} bytes are queued"
+        unsent = connection.wire.queued_bytes
+        if unsent > limits.reply_bytes or (unsent > limits.send_bytes and not connection.can_buffer(size)):
+            return unread_replies_message(unsent)
         if caps and (
             caps > limits.caps_in_message or len(connection.exports.entries) + caps > limits.exports
         ):
@@ -452,8 +464,12 @@ class Answers:
         return None
 
 
-def _size_of(content: Content | None) -> int:
-    return 0 if content is None else sum([len(segment) for segment in content.segments_for_sending()])
+def unread_replies_message(size: int) -> str:
+    """Return the error message that replaces a reply, because `size` bytes already wait for the caller."""
+    return (
+        f"the caller is not reading: {size} bytes are queued for it, so the result of this call was dropped. "
+        "Request fewer large results at once, or give a sandboxed caller more memory"
+    )
 
 
 def _broken_cap_for_missing_answer() -> Cap:

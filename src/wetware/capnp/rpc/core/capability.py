@@ -26,10 +26,10 @@ from __future__ import annotations
 
 from collections import deque
 from copy import copy
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import hooks
-from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.errors import InternalError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
@@ -39,10 +39,12 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.connection import Connection
 
 __all__ = [
+    "PROBE_INTERFACE",
     "Answer",
     "BrokenCap",
     "Cap",
     "Path",
+    "answered_probe",
     "capability_at",
     "cycle_error",
     "failed_answer",
@@ -51,6 +53,9 @@ __all__ = [
 
 Path = tuple[int, ...]
 """The position of a capability in results: pointer indices from the root struct."""
+
+PROBE_INTERFACE: Final = 0xD1F0_7C3A_9B64_E215
+"""The interface id of a probe (`flow_control.py`). Any implementation answers it, as `unimplemented`."""
 
 
 class Cap(hooks.Hook):
@@ -70,6 +75,10 @@ class Cap(hooks.Hook):
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
         """Start a call."""
         raise NotImplementedError
+
+    def probe(self) -> Answer:
+        """Return an answer that settles once the receiver has read the earlier calls. It carries no data."""
+        return answered_probe()
 
     def resolved(self) -> Cap:
         """Return the capability that this promise has resolved to, or else `self`."""
@@ -269,6 +278,13 @@ def settled_answer(content: Content) -> Answer:
     answer = _SettledAnswer()
     answer.settle(content, None)
     return answer
+
+
+def answered_probe() -> Answer:
+    """Return the answer to a probe that has nothing to wait for."""
+    return failed_answer(
+        UnimplementedError(f"the object does not implement the interface {PROBE_INTERFACE:#x}")
+    )
 
 
 def cycle_error() -> FailedError:

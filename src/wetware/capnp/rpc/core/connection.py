@@ -20,6 +20,7 @@ from wetware.capnp.rpc.core.bootstrap_answer import BootstrapAnswer
 from wetware.capnp.rpc.core.capability import Answer, failed_answer
 from wetware.capnp.rpc.core.embargoes import Embargoes
 from wetware.capnp.rpc.core.exports import Exports
+from wetware.capnp.rpc.core.flow_control import FlowControl
 from wetware.capnp.rpc.core.imports import Imports
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.promise import PromiseCap
@@ -53,8 +54,10 @@ class Connection:
         ending: called with this connection when it ends, before its tables are emptied.
         error: why the connection has ended; None while it is open.
         exceeded: the limit that the peer exceeded, if the connection was ended for that reason.
+        flow: the flow control of outgoing calls.
         handoff: the three-party handoff state of this connection; None if the connection supports only level
             1 of the RPC protocol.
+        spare_bytes: if set, returns by how much the unsent bytes may grow before they cost the peer too much.
         tolerated_outages: durations in seconds. The connection outlasts a silence of the longest one.
     """
 
@@ -69,10 +72,12 @@ class Connection:
         "error",
         "exceeded",
         "exports",
+        "flow",
         "handoff",
         "imports",
         "limits",
         "questions",
+        "spare_bytes",
         "tail_calls",
         "tolerated_outages",
         "wire",
@@ -98,6 +103,8 @@ class Connection:
         self.handoff: Handoff | None = None
         self._offer = bootstrap
         self._bootstrap: weakref.ref[Cap] | None = None
+        self.spare_bytes: Callable[[], int] | None = None
+        self.flow = FlowControl(self)
         self.questions = Questions(self)
         self.answers = Answers(self)
         self.imports = Imports(self)
@@ -142,6 +149,7 @@ class Connection:
         ending, self.ending = self.ending, None
         if ending is not None:
             ending(self)
+        self.flow.disconnect(error)
         self.questions.disconnect(error)
         self.answers.disconnect()
         self.embargoes.disconnect(error)
@@ -150,6 +158,10 @@ class Connection:
         handoff = self.handoff
         if handoff is not None:
             handoff.disconnect()
+
+    def can_buffer(self, size: int) -> bool:
+        """Return whether the peer can be charged for so many more unsent bytes."""
+        return not size or self.spare_bytes is None or size <= self.spare_bytes()
 
     def send_release(self, export: int, count: int) -> None:
         """Send a `Release`, unless the connection has ended."""
@@ -197,6 +209,7 @@ class Connection:
         """Whether the connection has no entries in any of its protocol tables."""
         return not (
             self.questions.entries
+            or self.flow.waiting
             or self.answers.entries
             or self.imports.entries
             or self.exports.entries

@@ -9,6 +9,7 @@ Invariants:
 3. If the target is itself embargoed (a promise from a third vat), the reply waits for that embargo.
 4. If calls to the target have gone to a third vat that the peer may now call directly, the reply waits until
    that vat has received them (the Tribble 4-way race).
+5. The reply follows the calls to the target that flow control still holds.
 
 Source: rpc.capnp, `Disembargo`. Test: `tests/capnp/test_core_transcripts.py`.
 """
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import BrokenCap
 from wetware.capnp.rpc.core.promise import PromiseCap
-from wetware.capnp.rpc.core.remote import ImportCap
+from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import RECEIVER_HOSTED, Descriptor, Target
 from wetware.capnp.rpc.exceptions import OverloadedError, ProtocolError
@@ -92,7 +93,8 @@ class Embargoes:
         self._delayed_replies += 1
         self._reflect_disembargo((cap, descriptor, number))
 
-    def _reflect_disembargo(self, what: tuple[Cap, Descriptor, int]) -> None:
+    def _reflect_disembargo(self, what: tuple[Cap, Descriptor, int], flushed: Cap | None = None) -> None:
+        """Reply once the earlier calls have left. Those that were waiting for `flushed` have."""
         connection = self._connection
         if connection.error is not None:
             return
@@ -103,6 +105,14 @@ class Embargoes:
             return
         address: Target = (where, None) if kind == RECEIVER_HOSTED else (where, path or ())
         third = end.connection
+        if (
+            third is not None
+            and end is not flushed
+            and isinstance(end, ImportCap | RemotePromise)
+            and third.flow.has_waiting_calls(end)
+        ):
+            third.flow.postpone(end, lambda: self._reflect_disembargo(what, end))
+            return
         if (
             connection.handoff is not None
             and third is not None

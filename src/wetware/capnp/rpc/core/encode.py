@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
-from wetware.capnp.rpc.core.payload import RpcMessage
+from wetware.capnp.rpc.core.payload import DeferredContent, RpcMessage
 from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, ProtocolError
 from wetware.capnp.wire.message import SMALL_MESSAGE_BYTES, MessageBuilder, MessageReader
@@ -84,6 +84,7 @@ class Encoder:
         "_answers_bytes",
         "_bytes_taken",
         "_limit",
+        "_payload_end",
         "_small_message_bytes",
         "backlog",
         "pieces",
@@ -102,6 +103,7 @@ class Encoder:
         self.size = 0
         self.urgent = False
         self._bytes_taken = 0
+        self._payload_end = 0
         self.backlog: deque[tuple[int, int]] = deque()
         self._answers_bytes = 0
         self.probe: Callable[[], int] | None = None
@@ -124,6 +126,11 @@ class Encoder:
                 self._answers_bytes -= answers.popleft()[1]
         return self._answers_bytes
 
+    @property
+    def queued_other_bytes(self) -> int:
+        """The number of unsent bytes behind the last call or results. No limit refuses these messages."""
+        return min(self.queued_bytes, self._bytes_taken + self.size - self._payload_end)
+
     def take(self) -> list[Chunk]:
         """Remove and return the chunks to send."""
         pieces, self.pieces = self.pieces, []
@@ -143,6 +150,8 @@ class Encoder:
             return content.copied()
         if isinstance(content, MessageReader):
             return _copy_to_single_segment(content)
+        if isinstance(content, DeferredContent):
+            return Encoder.prepare(content.take_message())
         return content
 
     def _body(self, content: Content) -> tuple[int, Chunk]:
@@ -193,6 +202,7 @@ class Encoder:
             self.pieces += (head, body, tail) if tail else (head, body)
             if self.trace is not None:
                 self.trace(b"".join((head, body, tail)))
+        self._payload_end = self._bytes_taken + size
         if at_once or size >= FLUSH_THRESHOLD_BYTES:
             self.spill()
             if at_once and first and self.pieces:

@@ -10,6 +10,9 @@ Invariants:
 3. A promise that resolves to another local promise keeps its entry, and no `Resolve` is sent.
 4. A broken capability is sent as a promise, followed by a `Resolve` with its exception.
 5. Each handoff exports its own vine. If the peer keeps using it, it becomes an ordinary entry.
+6. While calls to one of the peer's own capabilities wait for room, it is sent as a promise, which resolves
+   behind them. The peer's calls would otherwise overtake them. The message that carries it does not wait,
+   or one stalled receiver could hold up the callers of another.
 """
 
 from __future__ import annotations
@@ -80,9 +83,11 @@ class Export:
         count: the reference count.
         resolution: the descriptor sent in the `Resolve`, once a promise has resolved.
         kind: the kind of `CapDescriptor` to send, unless the capability is a promise.
+        delay: what postpones the `Resolve` behind waiting calls.
+        flushed: the capability whose earlier calls no longer wait.
     """
 
-    __slots__ = ("cap", "count", "id", "kind", "resolution")
+    __slots__ = ("cap", "count", "delay", "flushed", "id", "kind", "resolution")
 
     def __init__(self, number: int, cap: Cap) -> None:
         self.id = number
@@ -90,6 +95,8 @@ class Export:
         self.count = 0
         self.kind = SENDER_HOSTED
         self.resolution: Descriptor | None = None
+        self.delay: Answer | None = None
+        self.flushed: Cap | None = None
 
 
 class Exports:
@@ -103,8 +110,11 @@ class Exports:
         self._by_cap: dict[int, Export] = {}
         self.entries: dict[int, Export] = {}
 
-    def describe(self, hook: Hook | None) -> Descriptor:
-        """Return the `CapDescriptor` for sending a capability, and count the peer's new reference to it."""
+    def describe(self, hook: Hook | None, flushed: Cap | None = None) -> Descriptor:
+        """Return the `CapDescriptor` for sending a capability, and count the peer's new reference to it.
+
+        If the capability is `flushed`, the calls that now wait for it need not arrive first (invariant 6).
+        """
         if hook is None:
             return _NULL_DESCRIPTOR
         cap = hook.resolved()
@@ -114,6 +124,8 @@ class Exports:
             if not isinstance(cap, Cap):
                 raise LocalError(f"cannot send a capability of the type {type(cap).__name__}")
             if cap.connection is self._connection and isinstance(cap, ImportCap | RemotePromise):
+                if cap is not flushed and self._connection.flow.has_waiting_calls(cap):
+                    return self._describe_as_promise(cap)
                 return cap.describe()
             promise = cap.is_promise or isinstance(cap, BrokenCap)
         key = id(cap)
@@ -137,6 +149,29 @@ class Exports:
                 entry.kind = TRANSFERABLE
         entry.count += 1
         return (SENDER_PROMISE if promise else entry.kind, entry.id, None)
+
+    def _describe_as_promise(self, cap: ImportCap | RemotePromise) -> Descriptor:
+        entry = self._by_cap.get(id(cap))
+        if entry is None:
+            number = self._ids.allocate()
+            entry = self.entries[number] = self._by_cap[id(cap)] = Export(number, cap)
+        entry.count += 1
+        self._delay_resolve(entry, cap)
+        return (SENDER_PROMISE, entry.id, None)
+
+    def _delay_resolve(self, entry: Export, cap: ImportCap | RemotePromise) -> None:
+        """Send the `Resolve` of an entry once the calls that now wait for `cap` have left."""
+
+        def on_flushed() -> None:
+            entry.delay = None
+            entry.flushed = cap
+            self._connection.agenda.post(self._on_resolved, entry)
+
+        earlier = entry.delay
+        entry.flushed = None
+        entry.delay = self._connection.flow.postpone(cap, on_flushed)
+        if earlier is not None:
+            earlier.cancel()  # or sending the capability repeatedly would fill its queue
 
     def add_vine(self, vine: Vine) -> Export:
         """Export the fallback capability (vine) of a handoff, with a reference count of one."""
@@ -213,6 +248,9 @@ class Exports:
             del self._by_cap[key]
         if cap.__class__ is not LocalCap:
             cap.unwatch(entry)
+            if entry.delay is not None:
+                entry.delay.cancel()
+                entry.delay = None
             if isinstance(cap, Vine):
                 cap.close()
             elif (handoff := self._connection.handoff) is not None and handoff.promised:
@@ -232,11 +270,19 @@ class Exports:
             if connection.handoff is not None:
                 connection.handoff.track_promise(entry)
             return
+        if (
+            new is not entry.flushed
+            and isinstance(new, ImportCap | RemotePromise)
+            and connection.flow.has_waiting_calls(new)
+        ):
+            self._delay_resolve(entry, new)
+            return
         self._clean_up_export(entry)
         if isinstance(new, BrokenCap):
             entry.resolution = _NULL_DESCRIPTOR
             connection.wire.resolve_broken(entry.id, *encode_error_for_peer(new.error))
         else:
-            entry.resolution = self.describe(new)
+            entry.resolution = self.describe(new, new)
             connection.wire.resolve(entry.id, entry.resolution)
+        entry.flushed = None
         entry.cap = new

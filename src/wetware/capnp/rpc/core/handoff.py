@@ -242,7 +242,8 @@ class _OutgoingHandoff:
     """
 
     def __init__(self, cap: ImportCap, host: Handoff, recipient: Handoff, token: bytes) -> None:
-        self._cap: Cap | None = cap
+        self._cap: ImportCap | None = cap
+        self._delay: Answer | None = None
         self._host = host
         self._recipient = recipient
         self._question = question = host.connection.questions.add()
@@ -255,7 +256,16 @@ class _OutgoingHandoff:
         question.listen(lambda _: self.close())  # the host has disconnected, or does not know `Provide`
 
     def disembargo(self, embargo: bytes) -> None:
-        """Forward the recipient's `Disembargo` to the host."""
+        """Forward the recipient's `Disembargo` to the host, behind the calls that flow control holds."""
+        if self._cap is None or self._delay is not None:  # a recipient must not fill the queue with them
+            return
+        flow = self._host.connection.flow
+        if flow.has_waiting_calls(self._cap):
+            self._delay = flow.postpone(self._cap, lambda: self._send_disembargo(embargo))
+        else:
+            self._send_disembargo(embargo)
+
+    def _send_disembargo(self, embargo: bytes) -> None:
         if self._cap is not None:
             self._host.connection.wire.disembargo_accept((self._question.id, ()), embargo)
 
@@ -265,6 +275,8 @@ class _OutgoingHandoff:
         if cap is None:
             return
         self._timer.cancel()
+        if self._delay is not None:
+            self._delay.cancel()
         question = self._question
         if not question.done:
             question.returned = True  # no `Return` will come, so the `Finish` frees the id

@@ -2,7 +2,9 @@
 
 Each limit bounds a resource that the peer, or careless local code, could otherwise exhaust. Beyond a
 limit a call fails with `overloaded`; if there is no call to fail, the peer is disconnected
-(`tests/capnp/test_core_limits.py`).
+(`tests/capnp/test_core_limits.py`). Outgoing calls wait before they reach the peer's limits
+(`flow_control.py`), so `calls_out` and `call_bytes_out` are a little below its `calls_in` and
+`call_bytes_in`.
 """
 
 from __future__ import annotations
@@ -29,12 +31,18 @@ class Limits:
         imports: the maximum number of imported capabilities.
         caps_in_message: the maximum number of capabilities in one message.
         path: the maximum length of a pipelined capability's path.
-        send_bytes: the limit on unsent bytes. Above this limit, calls in both directions fail.
+        send_bytes: the number of unsent bytes above which calls wait.
         pause_bytes: the number of unsent bytes above which the peer's messages are not handled.
         answer_bytes: the maximum size of the results for which the peer has not sent a `Finish` message yet.
         copied_pointers: the maximum number of pointers in received content that is forwarded or otherwise
             copied, and of list elements that are read from an incoming call; 0 for no limit.
         error_details: whether to accept the codes and fields of the peer's errors.
+        calls_out: the number of outgoing calls in progress above which further ones wait.
+        call_bytes_out: the same for the total size of their parameters, without those of small calls.
+        reply_bytes: the number of unsent bytes above which results are replaced by errors.
+        shares_calls: whether one capability's unread calls may take only a share of `calls_out`. That is
+            pointless if one program reads them all.
+        shares_bytes: the same for `call_bytes_out`.
     """
 
     message_bytes: int = 64 << 20
@@ -51,3 +59,8 @@ class Limits:
     answer_bytes: int = 128 << 20
     copied_pointers: int = 0
     error_details: bool = True
+    calls_out: int = 8192 - 256
+    call_bytes_out: int = 104 << 20
+    reply_bytes: int = 512 << 20
+    shares_calls: bool = True
+    shares_bytes: bool = True

@@ -15,9 +15,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
-from wetware.capnp.rpc.core.capability import Cap, capability_at
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, capability_at
 from wetware.capnp.rpc.core.promise import QueuedAnswer
 from wetware.capnp.rpc.exceptions import CallCancelledError
+from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -81,6 +82,9 @@ class LocalCap(Cap):
         call = LocalCall(host.agenda, self, interface_id, method_id, content)
         host.agenda.post(host.start, call)
         return call
+
+    def probe(self) -> Answer:
+        return self.send(PROBE_INTERFACE, 0, MessageBuilder())  # a server that queues its calls can delay it
 
     def __del__(self) -> None:
         host = self.host

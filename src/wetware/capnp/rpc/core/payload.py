@@ -6,7 +6,7 @@ the rest of the message is not sent along.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.native import mypyc_attr
 from wetware.capnp.wire.anypointer import AnyPointerReader
@@ -16,11 +16,58 @@ from wetware.capnp.wire.reader import struct_at
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
+    from collections.abc import Callable, Generator, Sequence
 
+    from wetware.capnp.hooks import Content, Hook
     from wetware.capnp.wire.message import Limits, R, Segment
 
-__all__ = ["RpcMessage"]
+__all__ = ["CAPABILITY_BYTES", "DeferredContent", "RpcMessage", "size_of"]
+
+CAPABILITY_BYTES: Final = 512
+"""The memory of one capability in params, or of one pipelined promise. Its encoding is far smaller."""
+
+
+def size_of(content: Content | None) -> int:
+    """Return the size of the message that holds `content`, in bytes."""
+    return 0 if content is None else sum([len(segment) for segment in content.segments_for_sending()])
+
+
+class DeferredContent:
+    """Params without capabilities that are built when first needed, so that a waiting call costs little.
+
+    Args:
+        build: returns the message. It may raise a `WetwareError`, with which the call then fails.
+        size: an estimate of the message's size, which becomes exact once the message is built.
+    """
+
+    __slots__ = ("_build", "_message", "caps", "size")
+
+    def __init__(self, build: Callable[[], MessageBuilder], size: int) -> None:
+        self._build = build
+        self._message: MessageBuilder | None = None
+        self.caps: list[Hook | None] = []
+        self.size = size
+
+    def _built(self) -> MessageBuilder:
+        if self._message is None:
+            self._message = self._build()
+        return self._message
+
+    def take_message(self) -> MessageBuilder:
+        """Return the message for sending, and forget it: the caller holds this object until the reply."""
+        message = self._built()
+        self._message = None
+        self.size = size_of(message)
+        return message
+
+    def segments_for_sending(self) -> list[bytes | bytearray | memoryview]:
+        return self._built().segments_for_sending()
+
+    def reader(self) -> MessageReader:
+        return self._built().reader()
+
+    def cap_index(self, path: tuple[int, ...]) -> int | None:
+        return self._built().cap_index(path)
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)

@@ -186,6 +186,7 @@ class Peer:
         was_busy, agenda.busy = agenda.busy, True
         self.messages_in += len(messages)
         watch = self.on_message
+        backlog = self.encoder.backlog
         rest = iter(messages)
         clock = self.turn_clock if len(messages) > 1 else None
         turn_ends = 0.0 if clock is None else clock() + 1
@@ -208,7 +209,9 @@ class Peer:
                 if connection.error is not None:
                     self._drop_input()
                     break
-                if clock is not None and clock() >= turn_ends:
+                # The rest of a batch of small calls could otherwise add any amount of large results.
+                is_behind = bool(backlog) and self.encoder.queued_result_bytes > connection.limits.pause_bytes
+                if is_behind or (clock is not None and clock() >= turn_ends):
                     self._requeue(list(rest))
                     break
         except BaseException:

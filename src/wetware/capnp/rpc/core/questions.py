@@ -10,6 +10,7 @@ Invariants:
    only frees the id.
 4. The question of a tail call stays until the call that it answers is finished, since the caller may still
    pipeline through it. It also stays while this vat holds one of its promises, which would otherwise break.
+5. A write may end the connection, so a question is in the table before its `Call` is written.
 """
 
 from __future__ import annotations
@@ -17,8 +18,9 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING
 
-from wetware.capnp.rpc.core.capability import Answer, failed_answer
-from wetware.capnp.rpc.core.payload import RpcMessage
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, failed_answer
+from wetware.capnp.rpc.core.flow_control import SMALL_CALL_BYTES
+from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, DeferredContent, RpcMessage, size_of
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
@@ -38,6 +40,7 @@ from wetware.capnp.rpc.exceptions import (
     UnansweredError,
     UnimplementedError,
 )
+from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -45,6 +48,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.connection import Connection
+    from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 
 __all__ = ["Question", "Questions"]
 
@@ -62,6 +66,7 @@ class Questions:
 
     def send_call(
         self,
+        cap: ImportCap | RemotePromise,
         target: Target,
         interface_id: int,
         method_id: int,
@@ -69,15 +74,39 @@ class Questions:
         hints: int = 0,
         send_to: int = CALLER,
     ) -> Answer:
-        """Send a `Call`. If it cannot be sent, the returned answer has already failed."""
+        """Send a call to `cap`, whose address is `target`, as soon as its receiver has room."""
+        connection = self._connection
+        flow = connection.flow
+        if content.__class__ is MessageBuilder and content.more is None:  # `size_of`, inlined for speed
+            size = len(content.segment)
+        else:
+            size = content.size if isinstance(content, RpcMessage | DeferredContent) else size_of(content)
+        if content.caps:
+            size += len(content.caps) * CAPABILITY_BYTES
+        needs_room = (
+            size > SMALL_CALL_BYTES
+            or flow.waiting > 0
+            or len(self.entries) >= flow.uncounted_calls
+            or connection.wire.queued_bytes > connection.limits.send_bytes
+        )
+        if needs_room and connection.error is None and self._refusal is None:
+            return flow.send(cap, interface_id, method_id, content, hints, send_to, size)
+        return self.write_call(target, interface_id, method_id, content, hints, send_to)
+
+    def write_call(
+        self, target: Target, interface_id: int, method_id: int, content: Content, hints: int, send_to: int
+    ) -> Answer:
+        """Send a `Call` now. If it cannot be sent, the returned answer has already failed."""
         connection = self._connection
         if connection.error is not None:
             return failed_answer(connection.error)
         if self._refusal is not None:
             return failed_answer(self._refusal)
         wire = connection.wire
-        limits = connection.limits
-        if content.caps or wire.queued_bytes > limits.send_bytes or len(self.entries) >= limits.questions:
+        # A refused probe would count as proof that the calls were read. There is at most one for each queue.
+        if content.caps or (
+            len(self.entries) >= connection.limits.questions and interface_id != PROBE_INTERFACE
+        ):
             refusal = self._limit_error(content)
             if refusal is not None:
                 return failed_answer(refusal)
@@ -89,14 +118,14 @@ class Questions:
             caps = content.caps
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps)
-            question = Question(connection, number, descriptors)
+            question = self.entries[number] = Question(connection, number, descriptors)
             question.is_forwarded = is_forwarded
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
-        except WetwareError as error:
+        except (WetwareError, MemoryError) as error:  # a guest survives the latter
+            self.entries.pop(number, None)
             self._ids.free(number)
             connection.exports.release_descriptors(descriptors)
             return failed_answer(error)
-        self.entries[number] = question
         return question
 
     def send_bootstrap(self) -> Answer:
@@ -127,14 +156,6 @@ class Questions:
                 used=len(self.entries),
                 allowed=limits.questions,
             )
-        queued = self._connection.wire.queued_bytes
-        if queued > limits.send_bytes:
-            return OverloadedError(
-                f"the peer is not reading: {queued} bytes are queued; retry when it has caught up",
-                limit="send_bytes",
-                used=queued,
-                allowed=limits.send_bytes,
-            )
         if content.caps and len(content.caps) > limits.caps_in_message:
             return OverloadedError(
                 f"too many capabilities in one call: {len(content.caps)}; send fewer",
@@ -153,6 +174,8 @@ class Questions:
             self._connection.wire.finish(question.id, release_results=True)
         if question.returned:
             self._end(question)
+        elif question.id in self._connection.flow.sent:
+            self._connection.flow.expect_room()
 
     def finish_tail_call(self, question: Question) -> None:
         """Send the `Finish` for a tail call, because the peer has finished its original call.
@@ -219,6 +242,7 @@ class Questions:
         if exports and release_params:
             connection.exports.release_descriptors(exports)
         self._ids.free(number)
+        connection.flow.on_ended(number)
         connection.wire.finish(number, release_results=True)
         return True
 
@@ -263,6 +287,7 @@ class Questions:
     def refuse_calls(self, refusal: WetwareError, interruption: WetwareError) -> None:
         """Fail later calls with `refusal`, and cancel the open ones, which fail with `interruption`."""
         self._refusal = refusal
+        self._connection.flow.fail_waiting(refusal)
         for question in list(self.entries.values()):
             if not (question.done or question.tail):
                 question.settle(None, interruption)
@@ -303,3 +328,6 @@ class Questions:
         if self.entries.get(question.id) is question:
             del self.entries[question.id]
             self._ids.free(question.id)
+            flow = self._connection.flow
+            if flow.sent or flow.waiting:
+                flow.on_ended(question.id)

@@ -2,7 +2,8 @@
 
 Invariants:
 
-1. Calls to a remote promise are sent to the peer immediately (promise pipelining).
+1. Calls to a remote promise are sent to the peer without waiting for it (promise pipelining). Those that
+   flow control still holds when it resolves count as calls that were made right afterwards.
 2. If such a promise resolves to a local capability, the peer reflects the calls that it has received. New
    calls must not overtake them, so the promise is embargoed until a `Disembargo` has made the same round
    trip. No embargo is needed if no call was sent through the promise.
@@ -48,6 +49,7 @@ class ImportCap(Cap):
     def resume(self, target: Cap) -> None:
         """Send all further calls to `target`, after a reconnection or a revocation."""
         self.target = target.resolved()
+        self._host_connection.flow.redirect(self)
 
     def resolved(self) -> Cap:
         target = self.target
@@ -60,8 +62,11 @@ class ImportCap(Cap):
         if self.target is not None:
             return self.resolved().send(interface_id, method_id, content, hints)
         return self._host_connection.questions.send_call(
-            (self.entry.id, None), interface_id, method_id, content, hints
+            self, (self.entry.id, None), interface_id, method_id, content, hints
         )
+
+    def probe(self) -> Answer:
+        return self._host_connection.flow.probe(self) if self.target is None else self.resolved().probe()
 
     def address(self) -> Target:
         """Return the message target for calls."""
@@ -95,8 +100,11 @@ class RemotePromise(PromiseBase):
             return hook.send(interface_id, method_id, content, hints)
         self.mark_used()
         return self._host_connection.questions.send_call(
-            self.address(), interface_id, method_id, content, hints
+            self, self.address(), interface_id, method_id, content, hints
         )
+
+    def probe(self) -> Answer:
+        return self._host_connection.flow.probe(self) if self.target is None else self.resolved().probe()
 
     def mark_used(self) -> None:
         """Record that calls were sent through this promise."""
@@ -120,6 +128,8 @@ class RemotePromise(PromiseBase):
                 if isinstance(end, RemotePromise) and end.connection is self.connection:
                     end.mark_used()
         self._resolve_to(target)
+        if self._host_connection.flow.waiting:
+            self._host_connection.flow.redirect(self)
 
 
 class ImportPromise(RemotePromise):
@@ -165,7 +175,7 @@ class PipelinedCap(RemotePromise):
             self.used = True
             question.mark_used(self.path)
         return self._host_connection.questions.send_call(
-            (question.id, self.path), interface_id, method_id, content, hints
+            self, (question.id, self.path), interface_id, method_id, content, hints
         )
 
     def address(self) -> Target:

@@ -1,0 +1,228 @@
+"""The records of flow control: waiting calls, their queues, and what the queues wait for.
+
+The invariants are described in `flow_control.py`.
+"""
+
+from __future__ import annotations
+
+import enum
+import weakref
+from collections import OrderedDict
+from typing import TYPE_CHECKING
+
+from wetware.capnp.rpc.core.promise import QueuedAnswer
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
+    from wetware.capnp.rpc.core.capability import Answer
+    from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+
+__all__ = ["CallQueue", "SentCall", "Shortage", "ShortageState", "WaitingCall"]
+
+
+class CallQueue:
+    """The waiting and the running calls of one remote capability.
+
+    Attributes:
+        is_probing: whether a probe is in flight.
+        key: the capability's `id`.
+        needs_probe: whether a stalled connection needs to know that the running calls were read.
+        reference: the capability. A strong reference would keep the call of a pipelined one from being
+            cancelled.
+        running: the number of counted calls in progress.
+        seconds: how long the first waiting call has been the first.
+        unread: those of the running calls that the receiver may not have read.
+        unread_bytes: their total size.
+        waiting: the calls that have not been sent, oldest first.
+    """
+
+    __slots__ = (
+        *("_shortage", "is_probing", "key", "needs_probe", "reference", "running", "seconds", "unread"),
+        *("unread_bytes", "waiting"),
+    )
+
+    def __init__(self, cap: ImportCap | RemotePromise) -> None:
+        self._shortage: Shortage | None = None
+        self.is_probing = False
+        self.key = id(cap)
+        self.needs_probe = False
+        self.reference = weakref.ref(cap)
+        self.running = 0
+        self.seconds = 0
+        self.unread: set[SentCall] = set()
+        self.unread_bytes = 0
+        self.waiting: OrderedDict[WaitingCall, None] = OrderedDict()
+
+    def capability(self) -> ImportCap | RemotePromise | None:
+        """Return the capability, unless it was released or has resolved. Its address is then invalid."""
+        cap = self.reference()
+        return cap if cap is not None and cap.target is None else None
+
+    def mark_unread(self, call: SentCall) -> None:
+        """Count a call that has just been sent."""
+        self.unread.add(call)
+        self.unread_bytes += call.size
+
+    def mark_read(self, call: SentCall) -> None:
+        """Record that the receiver has read a call. Idempotent."""
+        if call in self.unread:
+            self.unread.remove(call)
+            self.unread_bytes -= call.size
+
+    def wait_for(self, shortage: Shortage | None) -> None:
+        """Join the queues that wait for `shortage`, or keep the place among them. None leaves them."""
+        if shortage is not self._shortage:
+            if self._shortage is not None:
+                del self._shortage.queues[self]
+            if shortage is not None:
+                shortage.queues[self] = None
+            self._shortage = shortage
+
+
+class SentCall:
+    """A call in progress, as flow control counts it."""
+
+    __slots__ = ("queue", "size")
+
+    def __init__(self, queue: CallQueue, size: int) -> None:
+        self.queue = queue
+        self.size = size
+
+
+class WaitingCall(QueuedAnswer):
+    """An entry of a queue, and the answer to its call. Without params or an action, it is a probe.
+
+    Attributes:
+        action: sends a message that must follow the earlier calls, if this entry is not a call.
+        cap: the target, which must not be released while the call waits.
+    """
+
+    __slots__ = (
+        "_on_cancelled",
+        "action",
+        "cap",
+        "hints",
+        "interface_id",
+        "method_id",
+        "params",
+        "queue",
+        "size",
+    )
+
+    def __init__(
+        self,
+        agenda: CallbackQueue,
+        cap: ImportCap | RemotePromise,
+        queue: CallQueue,
+        on_cancelled: Callable[[WaitingCall], None],
+    ) -> None:
+        super().__init__(agenda)
+        self._on_cancelled = on_cancelled
+        self.action: Callable[[], None] | None = None
+        self.cap: ImportCap | RemotePromise | None = cap
+        self.queue = queue
+        self.interface_id = 0
+        self.method_id = 0
+        self.params: Content | None = None
+        self.hints = 0
+        self.size = 0
+
+    def hold(self, interface_id: int, method_id: int, params: Content, hints: int, size: int) -> None:
+        """Keep the arguments of `Cap.send`, and the size that counts for the call."""
+        self.interface_id = interface_id
+        self.method_id = method_id
+        self.params = params
+        self.hints = hints
+        self.size = size
+
+    def run_action(self) -> None:
+        """Run the action once, and drop it: it refers to the holder of this entry."""
+        action, self.action = self.action, None
+        if action is not None:
+            action()
+
+    def release_params(self) -> Content | None:
+        """Return the params, and stop keeping them and the target alive. The answer may live much longer."""
+        params, self.params = self.params, None
+        self.cap = None
+        return params
+
+    @property
+    def is_unawaited(self) -> bool:
+        """Whether this is a call for whose results nothing waits yet."""
+        return self.params is not None and not (self._listeners or self._followers)
+
+    def _abandon(self) -> Answer | None:
+        self._on_cancelled(self)
+        self.release_params()
+        self.action = None
+        return super()._abandon()
+
+
+class ShortageState(enum.Enum):
+    """Whether the calls in progress are expected to free a resource."""
+
+    MOVING = enum.auto()
+    CHECKING = enum.auto()
+    """Nothing has moved for a while. Probes are looking for a receiver that has yet to read its calls."""
+    BEGUN = enum.auto()
+    """All calls in progress have begun. That may have been just now, so they get time to end."""
+    STALLED = enum.auto()
+    """They have not ended, and may be waiting for a queued one. No call waits any longer."""
+
+
+class Shortage:
+    """The queues that wait for one resource of the connection. They take turns.
+
+    Args:
+        stall_seconds: the time without movement until `CHECKING`, and again from `BEGUN` to `STALLED`; None
+            if the resource does not depend on the end of any call.
+
+    Attributes:
+        unconfirmed: while checking, the queues that have not been probed.
+    """
+
+    __slots__ = ("_seconds", "_stall_seconds", "queues", "state", "unconfirmed")
+
+    def __init__(self, *, stall_seconds: int | None) -> None:
+        self._seconds = 0
+        self._stall_seconds = stall_seconds
+        self.queues: OrderedDict[CallQueue, None] = OrderedDict()
+        self.state = ShortageState.MOVING
+        self.unconfirmed: list[CallQueue] = []
+
+    @property
+    def first(self) -> CallQueue | None:
+        """The queue whose turn it is."""
+        return next(iter(self.queues)) if self.queues else None
+
+    def holds_up(self, queue: CallQueue, *, is_short: bool) -> bool:
+        """Return whether a queue's next call must wait. `is_short` is whether the call exceeds the limit."""
+        if self.queues and self.first is not queue:
+            return True  # or a large call could wait forever, while smaller ones take the room
+        if is_short:
+            return self.state is not ShortageState.STALLED
+        self.note_movement()
+        return False
+
+    def note_movement(self) -> None:
+        """Record that there is room, or will be."""
+        self._seconds = 0
+        self.state = ShortageState.MOVING
+        self.unconfirmed.clear()
+
+    def tick(self) -> bool:
+        """Let one second pass. Return True if the check for a deadlock begins."""
+        is_timed = self.state in (ShortageState.MOVING, ShortageState.BEGUN)
+        if not self.queues or self._stall_seconds is None or not is_timed:
+            return False
+        self._seconds += 1
+        if self._seconds < self._stall_seconds:
+            return False
+        self._seconds = 0
+        is_first_phase = self.state is ShortageState.MOVING
+        self.state = ShortageState.CHECKING if is_first_phase else ShortageState.STALLED
+        return is_first_phase

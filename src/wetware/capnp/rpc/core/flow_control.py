@@ -1,0 +1,408 @@
+"""Flow control for outgoing calls: a call waits on this side until its receiver has room.
+
+One connection carries calls for many receivers, and the peer must keep reading it for the sake of all of
+them. So the sender holds back what the peer would refuse, in one queue for each capability (`call_queue.py`).
+
+Invariants:
+
+1. The calls of one capability leave in order. A message that must follow them waits in the same queue.
+2. A capability's *unread* calls may take only a share of the connection's free room, so a receiver that
+   never reads stalls only its own queue. A call is unread until it, or a later probe, has returned.
+3. A *probe* is a call of an interface that no object has. Each vat answers it once the final receiver has
+   read the earlier calls (`Cap.probe`). So calls that have begun, such as long polls, do not hold up a queue.
+4. If the connection itself is full, the queues take turns. The calls in progress may be waiting for one of
+   the queued ones. So if nothing moves for a while, and probes show that no call is unread, the queued calls
+   leave anyway. They then meet the hard limits, and may fail with `overloaded`.
+5. A waiting call is held by its sender. If that is a peer, the call is still in progress on the peer's
+   connection, whose limits bound it. Waiting calls that nothing awaits are bounded here.
+6. Small calls on a lightly used connection are not counted, and never come here (`Questions.send_call`).
+
+Tests: `tests/capnp/test_core_flow_control.py`, with a seeded model.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, Shortage, ShortageState, WaitingCall
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, answered_probe
+from wetware.capnp.rpc.core.payload import DeferredContent
+from wetware.capnp.rpc.core.question import Question
+from wetware.capnp.rpc.core.wire import CALLER
+from wetware.capnp.rpc.exceptions import OverloadedError
+from wetware.capnp.wire.message import MessageBuilder
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.connection import Connection
+    from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+
+__all__ = ["SMALL_CALL_BYTES", "FlowControl"]
+
+SMALL_CALL_BYTES: Final = 2 << 10
+"""The size up to which only a call's number counts, so that it can pass other capabilities' large calls."""
+CALLS_STALL_SECONDS: Final = 3
+"""On a connection with too many calls in progress, how long calls wait before and after the probes."""
+BYTES_STALL_SECONDS: Final = 15
+"""The same for the size of the calls in progress. Few of them can fill a connection, and each may be slow."""
+REPORT_SECONDS: Final = 30
+"""How long a queue stands still before `tick` reports it."""
+
+
+def _do_nothing() -> None:
+    pass
+
+
+class FlowControl:
+    """Decides when the outgoing calls of one connection are sent.
+
+    Attributes:
+        max_bytes: the total size of the calls in progress beyond which further ones wait.
+        on_waiting: called when `waiting` is no longer zero. The owner then calls `tick` once a second.
+        sent: the counted calls in progress, by question id.
+        uncounted_calls: the number of calls in progress from which small ones are counted too.
+        waiting: the number of entries in all queues.
+    """
+
+    __slots__ = (
+        *("_bytes", "_connection", "_due", "_for_bytes", "_for_calls", "_for_transport", "_is_scheduled"),
+        *("_max_calls", "_queues", "max_bytes", "on_waiting", "sent", "uncounted_calls", "waiting"),
+    )
+
+    def __init__(self, connection: Connection) -> None:
+        limits = connection.limits
+        self._connection = connection
+        self._queues: dict[int, CallQueue] = {}  # by the `id` of their capabilities
+        self._due: dict[CallQueue, None] = {}
+        self._is_scheduled = False
+        self._for_transport = Shortage(stall_seconds=None)
+        self._for_calls = Shortage(stall_seconds=CALLS_STALL_SECONDS)
+        self._for_bytes = Shortage(stall_seconds=BYTES_STALL_SECONDS)
+        self._bytes = 0
+        self._max_calls = min(limits.calls_out, limits.questions)
+        self.max_bytes = limits.call_bytes_out
+        self.on_waiting: Callable[[], None] = _do_nothing
+        self.sent: dict[int, SentCall] = {}
+        self.uncounted_calls = self._max_calls // 8
+        self.waiting = 0
+
+    # --- for the capabilities
+
+    def send(
+        self,
+        cap: ImportCap | RemotePromise,
+        interface_id: int,
+        method_id: int,
+        content: Content,
+        hints: int,
+        send_to: int,
+        size: int,
+    ) -> Answer:
+        """Send a call, or queue it. A tail call that has to wait becomes an ordinary call."""
+        queue = self._find_queue(cap)
+        if queue is None:
+            queue = self._queues[id(cap)] = CallQueue(cap)
+        size = size if size > SMALL_CALL_BYTES else 0
+        if queue.waiting or not self._has_room(queue, size):
+            call = WaitingCall(self._connection.agenda, cap, queue, self._on_cancelled)
+            call.hold(interface_id, method_id, content, hints, size)
+            self._append(queue, call)
+            return call
+        answer = self._write(queue, cap, interface_id, method_id, content, hints, send_to, size)
+        self._drop_if_unused(queue)
+        return answer
+
+    def probe(self, cap: ImportCap | RemotePromise) -> Answer:
+        """Implement `Cap.probe`. The peer gets a probe only if a call is unread, so none can be a signal."""
+        queue = self._find_queue(cap)
+        if queue is None or not (queue.waiting or queue.unread):
+            return answered_probe()
+        call = WaitingCall(self._connection.agenda, cap, queue, self._on_cancelled)
+        self._append(queue, call)
+        self._wake(queue)
+        return call
+
+    def has_waiting_calls(self, cap: ImportCap | RemotePromise) -> bool:
+        """Return whether a message that must follow the calls of `cap` has to be postponed."""
+        queue = self._find_queue(cap) if self.waiting else None
+        return queue is not None and bool(queue.waiting)
+
+    def postpone(self, cap: ImportCap | RemotePromise, action: Callable[[], None]) -> Answer:
+        """Run `action` once the waiting calls of `cap` have left or were redirected, unless cancelled."""
+        queue = self._queues[id(cap)]
+        entry = WaitingCall(self._connection.agenda, cap, queue, self._on_cancelled)
+        entry.action = action
+        self._append(queue, entry)
+        return entry
+
+    def redirect(self, cap: ImportCap | RemotePromise) -> None:
+        """Pass the waiting calls of `cap` to its new target, before any later call can get there."""
+        queue = self._find_queue(cap)
+        if queue is None:
+            return
+        while queue.waiting:
+            call = self._take_first(queue)
+            content = call.release_params()
+            if call.action is not None:
+                call.run_action()
+            elif content is None:
+                call.link(cap.resolved().probe())
+            else:
+                call.link(cap.resolved().send(call.interface_id, call.method_id, content, call.hints))
+        self._wake(queue)
+
+    # --- for the connection and its owner
+
+    def on_ended(self, number: int) -> None:
+        """Free the room of a question that has left the table."""
+        call = self.sent.pop(number, None)
+        if call is not None:
+            queue = call.queue
+            self._bytes -= call.size
+            queue.running -= 1
+            queue.mark_read(call)
+            if queue.waiting:
+                self._due[queue] = None
+            else:
+                self._drop_if_unused(queue)
+        self.resume()
+
+    def expect_room(self) -> None:
+        """Note that a call in progress was cancelled. Its room is free once the peer has confirmed that."""
+        self._for_calls.note_movement()
+        self._for_bytes.note_movement()
+
+    def resume(self) -> None:
+        """Send the calls that now have room. Later, because a table may be in the middle of an update."""
+        if self.waiting and not self._is_scheduled:
+            self._is_scheduled = True
+            self._connection.agenda.post(FlowControl._run, self)
+
+    def tick(self) -> int:
+        """Let one second pass. Return the number of calls whose queues have stood still for a long time."""
+        stuck = 0
+        for queue in self._queues.values():
+            queue.seconds = queue.seconds + 1 if queue.waiting else 0
+            if queue.seconds >= REPORT_SECONDS:
+                stuck += len(queue.waiting)
+        for shortage in (self._for_calls, self._for_bytes):
+            if shortage.tick():
+                shortage.unconfirmed = list(self._queues.values())
+                for queue in shortage.unconfirmed:
+                    # Also if a probe has returned before: a check or a promise may have held the calls then.
+                    queue.needs_probe = True
+        if self.waiting > self._connection.limits.questions:
+            self._refuse_unawaited()
+        self.resume()
+        return stuck
+
+    def send_unawaited(self) -> None:
+        """Send the calls that nothing awaits, whatever the room. A sender that is closing would lose them."""
+        for queue in list(self._queues.values()):
+            if any(call.is_unawaited for call in queue.waiting):
+                while queue.waiting:
+                    self._start(queue, self._take_first(queue))
+                self._wake(queue)
+
+    def fail_waiting(self, error: BaseException) -> None:
+        """Fail all waiting calls with `error`. None of them has been delivered."""
+        for queue in list(self._queues.values()):
+            while queue.waiting:
+                call = self._take_first(queue)
+                call.release_params()
+                call.run_action()
+                call.settle(None, error)
+            self._wake(queue)
+
+    def disconnect(self, error: BaseException) -> None:
+        """Forget everything, because the connection has ended."""
+        self.fail_waiting(error)
+        self._queues.clear()
+        self._due.clear()
+        self.sent.clear()
+        self.on_waiting = _do_nothing
+
+    # --- room
+
+    def _has_room(self, queue: CallQueue, size: int) -> bool:
+        """Return whether the queue's next call may leave. If not, arrange for the queue to be woken."""
+        shortage = self._find_shortage(queue, size)
+        queue.wait_for(shortage)
+        if shortage is not None:
+            return False
+        if not self._is_window_full(queue):
+            return True
+        self._send_probe(queue)
+        return False
+
+    def _find_shortage(self, queue: CallQueue, size: int) -> Shortage | None:
+        connection = self._connection
+        unsent = connection.wire.queued_bytes
+        # With nothing unsent, waiting would free no memory.
+        is_full = unsent > connection.limits.send_bytes or (unsent > 0 and not connection.can_buffer(size))
+        if self._for_transport.holds_up(queue, is_short=is_full):
+            return self._for_transport
+        if self._for_calls.holds_up(queue, is_short=len(connection.questions.entries) >= self._max_calls):
+            return self._for_calls
+        # A call that is larger than the limit must not need a connection without any other call.
+        is_short = self._bytes + size > self.max_bytes and self._bytes > self.max_bytes // 8
+        return self._for_bytes if size and self._for_bytes.holds_up(queue, is_short=is_short) else None
+
+    def _is_window_full(self, queue: CallQueue) -> bool:
+        """Return whether a queue's unread calls have their share, which shrinks as the connection fills."""
+        limits = self._connection.limits
+        if not queue.unread:
+            return False
+        # The reserve lets other queues send one call at a time, even after many receivers have stalled.
+        free_calls = self._max_calls - self._max_calls // 8 - len(self._connection.questions.entries)
+        free_bytes = max(self.max_bytes - self._bytes, 0)
+        return (limits.shares_calls and len(queue.unread) >= free_calls) or (
+            limits.shares_bytes and 3 * queue.unread_bytes > free_bytes
+        )
+
+    def _send_probe(self, queue: CallQueue) -> None:
+        cap = queue.capability()
+        if queue.is_probing or cap is None:
+            return
+        queue.is_probing = True
+        earlier = list(queue.unread)
+
+        def on_return(_answer: object) -> None:
+            queue.is_probing = False
+            queue.needs_probe = False
+            for call in earlier:
+                queue.mark_read(call)
+            self._wake(queue)
+
+        questions = self._connection.questions
+        questions.write_call(cap.address(), PROBE_INTERFACE, 0, MessageBuilder(), 0, CALLER).listen(on_return)
+
+    def _look_for_unread_calls(self, shortage: Shortage) -> None:
+        """Probe the queues one after another. If all answer, the waiting calls may be a deadlock."""
+        queues = shortage.unconfirmed
+        while queues:
+            queue = queues[-1]
+            if queue.needs_probe and queue.running and queue.capability() is not None:
+                self._send_probe(queue)
+                return
+            queues.pop()
+        shortage.state = ShortageState.BEGUN
+
+    # --- the queues
+
+    def _find_queue(self, cap: ImportCap | RemotePromise) -> CallQueue | None:
+        queue = self._queues.get(id(cap))
+        # The queue of a collected capability stays while its calls run, and the `id` can be reused.
+        return queue if queue is not None and queue.reference() is cap else None
+
+    def _drop_if_unused(self, queue: CallQueue) -> None:
+        if not (queue.running or queue.waiting or queue.is_probing) and self._queues.get(queue.key) is queue:
+            del self._queues[queue.key]
+
+    def _append(self, queue: CallQueue, call: WaitingCall) -> None:
+        queue.waiting[call] = None
+        self.waiting += 1
+        if self._connection.error is not None:  # writing the probe has ended it
+            self._queues[queue.key] = queue
+            self.disconnect(self._connection.error)
+        elif self.waiting == 1:
+            self.on_waiting()
+
+    def _take_first(self, queue: CallQueue) -> WaitingCall:
+        self.waiting -= 1
+        queue.seconds = 0
+        return queue.waiting.popitem(last=False)[0]
+
+    def _on_cancelled(self, call: WaitingCall) -> None:
+        if call in call.queue.waiting:
+            del call.queue.waiting[call]
+            self.waiting -= 1
+            self._wake(call.queue)
+
+    def _refuse_unawaited(self) -> None:
+        limit = self._connection.limits.questions
+        calls = [call for queue in self._queues.values() for call in queue.waiting if call.is_unawaited]
+        error = OverloadedError(
+            f"too many calls that nothing awaits wait for their receiver (maximum {limit}); await them",
+            limit="questions",
+            used=len(calls),
+            allowed=limit,
+        )
+        for call in calls[limit:]:
+            self._on_cancelled(call)
+            call.release_params()
+            call.settle(None, error)
+
+    def _wake(self, queue: CallQueue) -> None:
+        if queue.waiting:
+            self._due[queue] = None
+        else:
+            self._due.pop(queue, None)
+            queue.wait_for(None)
+            self._drop_if_unused(queue)
+        self.resume()
+
+    def _run(self) -> None:
+        self._is_scheduled = False
+        due, self._due = self._due, {}
+        for queue in due:
+            self._advance(queue)
+        for shortage in (self._for_transport, self._for_calls, self._for_bytes):
+            if shortage.state is ShortageState.CHECKING:
+                self._look_for_unread_calls(shortage)
+            while (first := shortage.first) is not None:
+                self._advance(first)
+                if shortage.first is first:
+                    break
+
+    def _advance(self, queue: CallQueue) -> None:
+        """Send a queue's calls as far as there is room."""
+        while queue.waiting:
+            call = next(iter(queue.waiting))
+            if call.params is not None:
+                if not self._has_room(queue, call.size):
+                    return
+            elif call.action is None and queue.unread:  # another vat's probe
+                queue.wait_for(None)
+                self._send_probe(queue)
+                return
+            self._start(queue, self._take_first(queue))
+        queue.wait_for(None)
+        self._drop_if_unused(queue)
+
+    def _start(self, queue: CallQueue, call: WaitingCall) -> None:
+        cap = call.cap
+        content = call.release_params()
+        if call.action is not None:
+            call.run_action()
+        elif cap is None or content is None:
+            call.link(answered_probe())
+        else:
+            call.link(
+                self._write(
+                    queue, cap, call.interface_id, call.method_id, content, call.hints, CALLER, call.size
+                )
+            )
+
+    def _write(
+        self,
+        queue: CallQueue,
+        cap: ImportCap | RemotePromise,
+        interface_id: int,
+        method_id: int,
+        content: Content,
+        hints: int,
+        send_to: int,
+        size: int,
+    ) -> Answer:
+        questions = self._connection.questions
+        answer = questions.write_call(cap.address(), interface_id, method_id, content, hints, send_to)
+        if isinstance(answer, Question) and not answer.done:
+            call = SentCall(queue, content.size if isinstance(content, DeferredContent) else size)
+            self.sent[answer.id] = call
+            self._bytes += call.size
+            queue.running += 1
+            queue.mark_unread(call)
+        return answer

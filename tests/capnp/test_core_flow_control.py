@@ -1,0 +1,321 @@
+"""Calls and replies wait for room: each rule by itself, and the seeded models."""
+
+import asyncio
+import gc
+import logging
+
+import flow_model
+import handoff_simulation
+import pytest
+import simulation
+from core_vats import INTERFACE, SimLink, SimVat, content, text_of
+from lab import Lab, pair
+from lab_capnp import Echo
+from waiting import until
+
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc import transport
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE
+from wetware.capnp.rpc.core.flow_control import BYTES_STALL_SECONDS, CALLS_STALL_SECONDS, REPORT_SECONDS
+from wetware.capnp.rpc.core.limits import Limits
+from wetware.capnp.rpc.core.payload import DeferredContent
+from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError, OverloadedError
+from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.rpc.transport import Options
+from wetware.capnp.rpc.vat import Vat
+from wetware.errors import LocalError
+
+
+@pytest.fixture(autouse=True)
+def _clock_stands_still(monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 1e6)
+
+
+def call(cap, text=""):
+    answer = cap.send(INTERFACE, 0, content(text=text))
+    answer.listen(lambda _: None)
+    return answer
+
+
+class Chain:
+    """A caller, and a node that forwards its calls to some receivers. Only `settle` moves messages."""
+
+    def __init__(self, receivers, *, near=None, far=None, wrap=lambda cap: cap):
+        self.caller, node = SimVat("caller"), SimVat("node")
+        self.receivers = [SimVat(f"receiver{number}") for number in range(receivers)]
+        self.far = [SimLink(node, each, {each.name: each.object("o")}, limits=far) for each in self.receivers]
+        self.near = SimLink(self.caller, node, {"node": node.object("directory")}, limits=near)
+        self.deaf = []
+        behind = [link.connection("node").bootstrap() for link in self.far]
+        found = self.near.connection("caller").bootstrap().send(INTERFACE, 0, content())
+        self.settle()
+        node.inbox.popleft().finish(content(*[wrap(cap.resolved()) for cap in behind]), None)
+        self.settle()
+        self.targets = list(found.take().caps)
+
+    def settle(self):
+        links = [self.near, *(link for link in self.far if link not in self.deaf)]
+        while True:
+            for link in links:
+                link.pump()
+            if not sum(link.deliver(vat.name) for link in links for vat in link.vats):
+                return
+
+    def wait(self, seconds):
+        for _ in range(seconds):
+            for link in (self.near, *self.far):
+                for peer in link.peers.values():
+                    peer.connection.flow.tick()
+            self.settle()
+
+    def answer_all(self, index):
+        """Let a receiver answer calls until none is left, and return their texts."""
+        texts, inbox = [], self.receivers[index].inbox
+        self.settle()
+        while inbox:
+            texts.append(text_of(inbox[0].params))
+            inbox.popleft().finish(content(), None)
+            self.settle()
+        return texts
+
+
+NODE = Limits(calls_in=40, calls_out=32, call_bytes_in=150_000, call_bytes_out=100_000)
+GUEST = Limits(questions=7, shares_calls=False, shares_bytes=False)
+
+
+@pytest.mark.parametrize("padding", [0, 10_000])
+def test_receiver_that_never_reads_stalls_only_its_own_callers(padding):
+    chain = Chain(2, near=NODE, far=GUEST)
+    chain.deaf = chain.far[:1]
+    texts = [f"{number} {'x' * padding}" for number in range(100)]
+    stalled = [call(chain.targets[0], text) for text in texts]
+    chain.wait(10 * BYTES_STALL_SECONDS)
+    assert chain.near.connection("node").answers.running < NODE.calls_out
+    healthy = [call(chain.targets[1], text) for text in texts]
+    assert chain.answer_all(1) == texts
+    assert not any(answer.done for answer in stalled)
+    chain.deaf = []
+    assert chain.answer_all(0) == texts
+    assert all(answer.done and answer.failure is None for answer in stalled + healthy)
+
+
+def test_calls_that_have_begun_do_not_hold_up_the_call_that_they_wait_for():
+    chain = Chain(1, near=NODE)
+    for _ in range(NODE.calls_out):
+        call(chain.targets[0])
+    chain.settle()
+    assert len(chain.receivers[0].inbox) == NODE.calls_out
+
+
+def test_call_fails_only_once_the_maximum_has_begun_and_none_ends():
+    chain = Chain(1, near=NODE, far=GUEST)
+    answers = [call(chain.targets[0]) for _ in range(100)]
+    inbox = chain.receivers[0].inbox
+    for _ in range(3):
+        chain.wait(2 * CALLS_STALL_SECONDS - 1)
+        inbox.popleft().finish(content(), None)
+        chain.settle()
+    assert not any(answer.failure for answer in answers)
+    chain.wait(2 * CALLS_STALL_SECONDS)
+    assert len(inbox) == GUEST.questions
+    assert all(isinstance(answer.failure, OverloadedError) for answer in answers[3 + GUEST.questions :])
+    assert "(maximum 7)" in str(answers[-1].failure)
+
+
+def test_connection_that_is_full_of_unread_calls_for_many_receivers_refuses_none():
+    chain = Chain(8, near=NODE)
+    chain.deaf = chain.far[:-1]
+    answers = [call(target, "x" * 30_000) for target in chain.targets]
+    chain.wait(10 * BYTES_STALL_SECONDS)
+    small = call(chain.targets[0].resolved(), "small")
+    chain.deaf = []
+    while sum(len(chain.answer_all(index)) for index in range(8)):
+        pass
+    assert all(answer.done and answer.failure is None for answer in [*answers, small])
+
+
+def test_large_calls_that_wait_for_each_other_get_the_room_up_to_the_hard_limit():
+    chain = Chain(1, near=NODE)
+    answers = [call(chain.targets[0], "x" * 30_000) for _ in range(6)]
+    chain.settle()
+    chain.wait(2 * BYTES_STALL_SECONDS - 1)
+    assert len(chain.receivers[0].inbox) == 3
+    chain.wait(1)
+    assert [type(answer.failure) for answer in answers] == [type(None)] * 4 + [OverloadedError] * 2
+    assert len(chain.receivers[0].inbox) == 4
+
+
+def test_probe_reaches_no_check_and_no_receiver_without_an_unread_call():
+    checked = []
+    chain = Chain(1, near=NODE, far=GUEST, wrap=Membrane(checked.append).wrap_hook)
+    before = chain.far[0].peers["receiver0"].messages_in
+    probe = chain.targets[0].send(PROBE_INTERFACE, 0, content(text="a signal"))
+    chain.settle()
+    assert "does not implement" in str(probe.failure)
+    assert (checked, chain.far[0].peers["receiver0"].messages_in) == ([], before)
+    chain.deaf = chain.far
+    for _ in range(100):
+        call(chain.targets[0])
+    chain.wait(100)
+    assert {crossing.interface_id for crossing in checked} == {INTERFACE}
+    assert len(checked) < NODE.calls_out  # the probe has waited behind the membrane
+
+
+def test_cancelled_waiting_call_is_never_delivered_and_frees_its_place():
+    chain = Chain(1, far=GUEST)
+    answers = [call(chain.targets[0], str(number)) for number in range(10)]
+    chain.settle()
+    answers[7].cancel()
+    assert isinstance(answers[7].failure, CallCancelledError)
+    assert chain.answer_all(0) == list("012345689")
+
+
+def test_lost_connection_fails_waiting_calls_as_not_delivered():
+    chain = Chain(1, near=GUEST)
+    answers = [call(chain.targets[0]) for _ in range(8)]
+    chain.near.cut()
+    assert ["may have happened" in str(answer.failure) for answer in answers] == [True] * 7 + [False]
+    assert isinstance(answers[-1].failure, DisconnectedError)
+
+
+def test_waiting_calls_that_nothing_awaits_are_bounded():
+    chain = Chain(1, near=GUEST)
+    flow = chain.near.connection("caller").flow
+    dropped = [chain.targets[0].send(INTERFACE, 0, content()) for _ in range(50)]
+    kept = [call(chain.targets[0]) for _ in range(50)]
+    flow.tick()
+    assert flow.waiting == GUEST.questions + len(kept)
+    assert "nothing awaits" in str(dropped[-1].failure)
+
+
+def test_sending_a_stalled_capability_repeatedly_does_not_grow_its_queue():
+    chain = Chain(2, near=NODE, far=GUEST)
+    chain.deaf = chain.far[:1]
+    for _ in range(100):
+        call(chain.targets[0])
+    chain.settle()
+    flow = chain.near.connection("caller").flow
+    before = flow.waiting
+    for _ in range(20):
+        passed = chain.targets[1].send(INTERFACE, 0, content(chain.targets[0]))
+        chain.settle()
+        chain.receivers[1].inbox.popleft().finish(content(), None)
+        chain.settle()
+        assert passed.done
+    assert flow.waiting <= before + 1
+
+
+def test_deferred_params_are_built_only_when_they_are_sent():
+    built = []
+
+    def build():
+        built.append(None)
+        if len(built) == 5:
+            raise LocalError("cannot encode")
+        return content(text="x" * 30_000)
+
+    chain = Chain(1, near=NODE)
+    answers = [chain.targets[0].send(INTERFACE, 0, DeferredContent(build, 30_000)) for _ in range(10)]
+    assert len(built) == 1
+    assert len(chain.answer_all(0)) == 9
+    assert [number for number, answer in enumerate(answers) if answer.failure] == [4]
+
+
+async def test_deferred_params_that_cannot_be_built_fail_a_local_call():
+    def build():
+        raise LocalError("cannot encode")
+
+    answer = hook_of(Lab()).send(Echo._id, 0, DeferredContent(build, 1))
+    await until(lambda: answer.done)
+    assert isinstance(answer.failure, LocalError)
+
+
+@pytest.mark.parametrize("closes_on", ["call", "results"])
+async def test_write_that_closes_the_connection_ends_its_call(closes_on, caplog):
+    """The large message is written at once, from inside the code that sends it."""
+    ends = {}
+
+    def writer(name, other):
+        def put(chunk):
+            if name == closes_on and len(chunk) > 50_000:
+                ends[name].kill("the write has failed")
+                asyncio.get_running_loop().call_soon(ends[other].end)
+            else:
+                asyncio.get_running_loop().call_soon(ends[other].feed, bytes(chunk))
+            return True
+
+        return put
+
+    connection, ends["call"] = Vat().pipe(writer("call", "results"), lambda: None)
+    _, ends["results"] = Vat(Lab()).pipe(writer("results", "call"), lambda: None)
+    with pytest.raises(DisconnectedError):
+        await connection.bootstrap(Echo).blob(data=bytes(100_000))
+    assert not caplog.records
+
+
+async def test_two_vats_whose_replies_exceed_what_the_other_holds_do_not_deadlock():
+    class Big(flow_model.Receiver):
+        async def put(self, params, _call):
+            await self.polls.wait()
+            return content(text="r" * flow_model.LARGEST)
+
+        METHODS = {(INTERFACE, 0): ("put", put)}  # noqa: RUF012 - never changed
+
+    servers = Big(), Big()
+    ends = [flow_model.End(server) for server in servers]
+    ends[0].other, ends[1].other = ends[::-1]
+    answers = [call(hook_of(end.connection.bootstrap())) for end in ends for _ in range(20)]
+    for turn in range(300):
+        await asyncio.sleep(0)
+        for server, end in zip(servers, ends, strict=True):
+            end.move(60_000)
+            if turn == 20:
+                server.polls.set()
+    assert all(answer.done and answer.failure is None for answer in answers)
+
+
+async def test_graceful_close_delivers_the_waiting_calls_that_nothing_awaits():
+    lab = Lab()
+    mine, theirs = pair(lab, options=Options(limits=Limits(calls_out=8)))
+    echo = mine.bootstrap(Echo)
+    await echo.ping(n=0)
+    for number in range(50):
+        echo.log(n=number)
+    assert mine.link.peer.connection.flow.waiting
+    await mine.close()
+    await theirs.closed()
+    assert lab.seen == list(range(50))
+
+
+async def test_calls_that_stand_still_are_reported_once(caplog, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0)
+    connection, pipe = Vat(options=Options(limits=Limits(calls_out=8))).pipe(lambda _: True, lambda: None)
+    hook = hook_of(connection.bootstrap())
+    answers = [call(hook) for _ in range(20)]
+    with caplog.at_level(logging.WARNING):
+        for _ in range(10 * REPORT_SECONDS):
+            await asyncio.sleep(0)
+    (record,) = caplog.records
+    assert "calls have waited for 30 s without progress" in record.getMessage()
+    assert not any(answer.done for answer in answers)
+    pipe.end()
+
+
+@pytest.mark.seeds(range(2000), quick=6)
+async def test_model_of_flow_control_ends_each_call_in_order_with_bounded_memory(seed):
+    model = flow_model.Model(seed)
+    await model.run(steps=200)
+    assert model.calls
+
+
+@pytest.mark.slow
+@pytest.mark.seeds(range(0, 3000, 10))
+@pytest.mark.parametrize("model", [simulation, handoff_simulation])
+def test_promises_and_handoffs_keep_their_order_while_calls_wait(model, first):
+    gc.disable()  # it would hide leaks
+    try:
+        for seed in range(first, first + 10):
+            print(f"seed {seed}")
+            model.run(seed, limits=Limits(calls_out=2 + seed % 7 * 2))
+    finally:
+        gc.enable()
