@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from wetware.errors import ClosedError
-from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, SEND_MARGIN_BYTES
+from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 
@@ -75,7 +75,7 @@ async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(ho
         await asyncio.sleep(0.02)
         pipe = process.connection._pipe
         sizes.append(process.connection._connection.link.peer.messages_in)
-        assert pipe.waiting <= GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
+        assert pipe.waiting <= GUEST_CONNECTION_OPTIONS.limits.send_bytes
         assert (
             process.channel.unread_byte_count
             <= CHANNEL_BUFFER_BYTES + GUEST_CONNECTION_OPTIONS.limits.pause_bytes
@@ -94,7 +94,7 @@ async def test_guest_that_never_reads_the_replies_to_its_unknown_messages_is_ter
     reason = await process.monitor()
     assert isinstance(reason, Limit)
     assert (reason.which, reason.allowed) == ("send_bytes", GUEST_CONNECTION_OPTIONS.limits.send_bytes)
-    assert reason.used <= 2 * GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
+    assert reason.used <= 2 * GUEST_CONNECTION_OPTIONS.limits.send_bytes
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import sys
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -44,14 +45,27 @@ MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 MAX_CALLS_ON_CONNECTION: Final = 960
 """Further calls wait for their turn. The host refuses more than 1,024, which includes all other RPC calls."""
 
+STALL_SECONDS = 30.0
+"""How long those calls wait without a warning, if no call ends."""
+MAX_ENCODED_BYTES: Final = 4 << 20
+"""While the open calls hold more in encoded arguments, further large ones are encoded when they are sent."""
+
 CALL_LOGS: Final[list[CallLog]] = []
 """In an agent's session, has the log of the current step."""
 
 _NOT_LOGGED: Final = contextlib.nullcontext()
 _UNTYPED: Final = Conventions(typed=False)
 _IS_IDLE: Final = [False]
-_calls_on_connection: Final[list[None]] = []
-"""Has an entry for each call that is on the RPC connection, or is waiting for its turn or the login."""
+
+
+class _Load:
+    """The calls that are on the RPC connection, or are waiting for their turn or the login."""
+
+    calls = 0
+    encoded_bytes = 0
+    ended = 0
+    has_warned = False
+    timer: asyncio.TimerHandle | None = None
 
 
 ObjectClient = Proxy
@@ -113,17 +127,29 @@ async def _call_host_object(
         name = ""
         conventions = conventions_now(what._conventions)  # noqa: SLF001 - as in a host
     is_logged = CALL_LOGS and name and name[0] != "_"  # the others are wetware's own
-    arguments, handles = encode_call(args, named, conventions)
+    deferred = None
+    if _Load.encoded_bytes > MAX_ENCODED_BYTES:
+        from wetware.spawn.calls.deferred_calls import defer_call, send_deferred  # few guests need it
+
+        deferred = defer_call(method, args, named, conventions)
+    arguments, handles = encode_call(args, named, conventions) if deferred is None else (b"", ())
     with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
         direct = None
-        if name and not handles and (loop := _loop_for_direct_call(method, arguments)) is not None:
+        if (
+            name
+            and arguments
+            and not handles
+            and (loop := _loop_for_direct_call(method, arguments)) is not None
+        ):
             direct = await direct_calls.call(loop, name, method, arguments.decode())
         if direct is not None and direct[0] != "h":
             result = _decode_reply(direct)
             return received(opened(result)) if conventions.typed and is_envelope(result) else result
-        async with _using_connection():
+        async with _using_connection(len(arguments)):
             client = cast("Client", await resolve_granted_object(what))
-            if direct is None:
+            if deferred is not None:
+                reply = await send_deferred(client, deferred)
+            elif direct is None:
                 reply = await call_over_rpc(client, method, arguments, handles, conventions)
             else:
                 reply = await _calls_of(loop).take_reply(number=int(direct[1:]))
@@ -158,7 +184,7 @@ def _loop_for_direct_call(method: str, arguments: bytes) -> GuestLoop | None:
     loop = asyncio.get_running_loop()
     if (
         isinstance(loop, GuestLoop)
-        and not (_calls_on_connection or loop.has_open_questions)  # it would overtake them
+        and not (_Load.calls or loop.has_open_questions)  # it would overtake them
         and len(arguments) <= MAX_DIRECT_ARGUMENT_BYTES
         and (not method or method.isidentifier())
         and threads.is_main()
@@ -184,11 +210,35 @@ def _call_slots(_loop: asyncio.AbstractEventLoop) -> asyncio.Semaphore:
     return asyncio.Semaphore(MAX_CALLS_ON_CONNECTION)
 
 
+def _warn_if_stuck(ended_before: int) -> None:
+    """Warn once if no call has ended for a long time, while further ones wait for their turn."""
+    _Load.timer = None
+    if _Load.ended > ended_before:
+        _Load.timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_if_stuck, _Load.ended)
+        return
+    _Load.has_warned = True
+    logging.getLogger("wetware.capnp").warning(
+        "%d calls wait, because none of this program's %d running calls has ended for %g s. If those wait "
+        "for one of them, they never end: give calls a timeout, or make fewer at once",
+        _Load.calls - MAX_CALLS_ON_CONNECTION,
+        MAX_CALLS_ON_CONNECTION,
+        STALL_SECONDS,
+    )
+
+
 @contextlib.asynccontextmanager
-async def _using_connection() -> AsyncIterator[None]:
-    _calls_on_connection.append(None)
+async def _using_connection(encoded_bytes: int) -> AsyncIterator[None]:
+    _Load.calls += 1
+    _Load.encoded_bytes += encoded_bytes
+    if _Load.calls > MAX_CALLS_ON_CONNECTION and _Load.timer is None and not _Load.has_warned:
+        _Load.timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_if_stuck, _Load.ended)
     try:
         async with contextlib.nullcontext() if is_relayed() else _call_slots(asyncio.get_running_loop()):
             yield
     finally:
-        _calls_on_connection.pop()
+        _Load.calls -= 1
+        _Load.encoded_bytes -= encoded_bytes
+        _Load.ended += 1
+        if _Load.timer is not None and _Load.calls <= MAX_CALLS_ON_CONNECTION:
+            _Load.timer.cancel()
+            _Load.timer = None

@@ -5,7 +5,8 @@ Invariants:
 1. The event loop collects outgoing data just before it waits, and delivers incoming data afterwards, all in
    one host call. So each loop iteration makes at most one such write. Data that should not wait for this
    iteration's tasks is written immediately.
-2. Data that the host cannot accept yet is buffered here, and counts as unsent (`Encoder.probe`).
+2. Data that the host cannot accept yet is buffered here, and counts as unsent (`Encoder.probe`). If that is
+   much, the program pauses while the host takes it, or its other tasks could fill the memory with replies.
 3. The connection ends when either side closes it. Data sent before that is still delivered if the host
    accepts it in time.
 """
@@ -13,11 +14,13 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.capnp.rpc.transport import Link
+from wetware.capnp.rpc.transport import Link, Options
 from wetware.guest import host
 
 if TYPE_CHECKING:
@@ -25,10 +28,23 @@ if TYPE_CHECKING:
 
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.runner import Runner
-    from wetware.capnp.rpc.transport import Options
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["GuestLink"]
+__all__ = ["HOST_CONNECTION_OPTIONS", "GuestLink"]
+
+HOST_CONNECTION_OPTIONS: Final = Options(
+    limits=Limits(
+        calls_out=992,  # the host refuses more than 1,024
+        shares_calls=False,  # a proxy's waiting call already has one of the slots (`host_objects.py`)
+        call_bytes_out=16 << 20,
+        send_bytes=24 << 20,  # more than the host sends in calls before they wait
+    ),
+    keep_alive=0,  # the host is local
+)
+_MEMORY_PER_CALL_BYTE: Final = 4
+"""The host charges twice the size of the calls in progress, and ends a guest if that exceeds its memory."""
+_MAX_CALL_BYTES: Final = 88 << 20
+"""The host refuses more than 96 MiB of calls in progress."""
 
 MAX_PIGGYBACK_BYTES: Final = 64 * 1024
 """The maximum data to piggyback on a poll. More than this is written separately."""
@@ -36,6 +52,10 @@ MAX_BUFFERED_WRITE_BYTES: Final = 256 * 1024
 """The most buffered data to offer in one write. Offering all of it each time would take quadratic time."""
 MAX_JOINED_BYTES: Final = 2 << 20
 """The most data to copy in order to save writes."""
+MAX_UNSENT_BYTES: Final = 8 << 20
+"""The amount of buffered data above which a write waits for the host."""
+_MAX_WRITE_WAIT_SECONDS: Final = 1.0
+"""How long a write waits without progress. The host may in turn be waiting for this guest to read."""
 _OUT_OF_MEMORY: Final = "the RPC connection was closed, because its messages do not fit: raise `memory`"
 
 
@@ -65,6 +85,7 @@ class GuestLink(Link):
         self._unsent_bytes = 0
         self._flushed: asyncio.Future[None] | None = None
         self._is_shut_down = False
+        self._is_host_stalled = False
         self.interest = host.READABLE
         loop.attach_connection(self)
 
@@ -117,6 +138,7 @@ class GuestLink(Link):
         try:
             while self._unsent:
                 taken = host.write(self._unsent[0])
+                self._is_host_stalled &= not taken
                 self._unsent_bytes -= taken
                 if rest := self._unsent.popleft()[taken:]:
                     self._unsent.appendleft(rest)
@@ -147,12 +169,32 @@ class GuestLink(Link):
             pieces.reverse()
             while pieces and not self._is_shut_down:
                 self.write(pieces.pop())  # which frees each before the next is copied
+            self._wait_for_host()
         except MemoryError:  # messages are missing now, and their callers would wait for ever
             pieces.clear()
             self._unsent.clear()
             self.close_gracefully()
             self._loop.call_exception_handler({"message": _OUT_OF_MEMORY})
-            self._loop.call_soon(self.ended, _OUT_OF_MEMORY)  # the sender has yet to register its call
+            self._loop.call_soon(self.ended, _OUT_OF_MEMORY)  # the sender is in the middle of its message
+
+    def _wait_for_host(self) -> None:
+        while self._unsent and self._unsent_bytes > MAX_UNSENT_BYTES and not self._is_host_stalled:
+            before = self._unsent_bytes
+            host.wait(host.WRITABLE, _MAX_WRITE_WAIT_SECONDS)
+            self.writable()
+            self._is_host_stalled = self._unsent_bytes == before
+
+    def on_calls_waiting(self) -> None:
+        """Also allow as many calls as the memory limit does. Most guests never need to look that up."""
+        super().on_calls_waiting()
+        flow = self.peer.connection.flow
+        if sys.platform == "wasi" and flow.max_bytes == self.options.limits.call_bytes_out:
+            from wetware.guest.runner.file_control import run_command
+
+            _used, memory_limit, *_others = run_command("/", "usage").split()
+            fitting = int(memory_limit) // _MEMORY_PER_CALL_BYTE
+            flow.max_bytes = min(max(fitting, flow.max_bytes), _MAX_CALL_BYTES)
+            flow.resume()
 
     def _wake(self) -> None:
         """Do nothing: the event loop polls by itself."""
@@ -194,6 +236,7 @@ class GuestLink(Link):
 
     async def wait_until_sent(self) -> None:
         """Wait up to `linger` seconds until the host has accepted all sent data."""
+        self.peer.connection.flow.send_unawaited()
         self.flush()
         if self._unsent and not self._is_shut_down:
             self._flushed = self._flushed or self._loop.create_future()

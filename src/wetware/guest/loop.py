@@ -131,7 +131,9 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def has_open_questions(self) -> bool:
         """Whether a call on the RPC connection is in flight."""
         link = self._host.link
-        return link is not None and bool(link.peer.connection.questions.entries)
+        return link is not None and bool(
+            link.peer.connection.questions.entries or link.peer.connection.flow.waiting
+        )
 
     @property
     def is_waiting_for_replies(self) -> bool:

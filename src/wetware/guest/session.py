@@ -29,13 +29,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
 from wetware.capnp.pending import await_or_undo
-from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
 from wetware.guest.host import require_sandbox
 from wetware.guest.host_objects import GrantedObject, resolve_granted_object
-from wetware.guest.link import GuestLink
+from wetware.guest.link import HOST_CONNECTION_OPTIONS, GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
 from wetware.guest.relay import is_relayed
@@ -407,8 +406,7 @@ async def _log_in(seconds: float | None) -> Host:
     loop = cast("GuestLoop", asyncio.get_running_loop())
     if not _connection:
         require_sandbox()
-        # The host is local, so keep-alive pings are unnecessary.
-        vat = Vat(options=Options(keep_alive=0))
+        vat = Vat(options=HOST_CONNECTION_OPTIONS)
         _connection.append(vat.over(lambda *how: GuestLink(loop, *how)))
     connection = _connection[0]
     if connection.link.runner.loop is not loop:

@@ -5,7 +5,8 @@ Invariants:
 1. Buffers beyond `FREE_BYTES` count towards the node's memory and every `total_memory` budget of the process.
 2. They may reach the process's `memory` limit, or `MIN_LIMIT_BYTES` if that is more. They are counted apart
    from the guest's own memory, which belongs to another thread or to an isolated worker.
-3. They are measured after they have grown, so a process that exceeds a limit is ended.
+3. They are measured after they have grown, so a process that exceeds a limit is ended. What others send to
+   it asks for room first (`room_for_messages`).
 4. A measurement follows every `MEASURE_AFTER_BYTES` of traffic, and is repeated while anything is charged
    or changing. So a small call costs one addition, and an idle process has no timer.
 
@@ -30,6 +31,12 @@ __all__ = ["BufferCharge"]
 
 FREE_BYTES: Final = 1 << 20
 MIN_LIMIT_BYTES: Final = 64 << 20
+RESERVED_BYTES: Final = 24 << 20
+"""What a backlog of messages for a process leaves free, so that its own next calls do not end it."""
+_BACKLOG_BYTES: Final = 16 << 20
+"""Below this size of the buffers, replies do not wait: a tight budget alone must not slow a process down."""
+MAX_ROOM_WAIT_SECONDS = 10.0
+"""How long a host function's reply waits for room. It keeps a slot, which other callers may need."""
 MEASURE_AFTER_BYTES: Final = 16 << 10
 MEASURE_INTERVAL_SECONDS: Final = 0.1
 
@@ -41,13 +48,14 @@ class BufferCharge:
         charged: the bytes that are currently charged.
     """
 
-    __slots__ = ("_held", "_process", "_sources", "_timer", "_traffic", "charged")
+    __slots__ = ("_held", "_is_stalled", "_process", "_sources", "_timer", "_traffic", "charged")
 
     def __init__(self, process: Process) -> None:
         self._process: Process | None = process
         self._sources: list[Callable[[], int]] = []
         self._timer: asyncio.TimerHandle | None = None
         self._traffic = 0
+        self._is_stalled = False
         self._held = self.charged = 0
 
     def add_source(self, held_bytes: Callable[[], int]) -> Callable[[int], None]:
@@ -69,6 +77,24 @@ class BufferCharge:
         budgets = [each.memory - each.held for each in process.fiber.budgets if each.memory is not None]
         own = max(process.fiber.limits.memory, MIN_LIMIT_BYTES) - self._held
         return min(own, process.executor.memory.free, *budgets)
+
+    def room_for_messages(self) -> int:
+        """Return by how much the calls and replies that wait for the process may grow."""
+        return self.spare_bytes - RESERVED_BYTES
+
+    async def wait_for_room(self, size: int) -> None:
+        """Wait for a bounded time until the process has read enough for a reply of about `size` bytes."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + MAX_ROOM_WAIT_SECONDS
+        # Twice the size, because the encoded reply is larger.
+        while (
+            self._process is not None and self._held > _BACKLOG_BYTES and self.room_for_messages() < 2 * size
+        ):
+            if self._is_stalled or loop.time() >= deadline:
+                self._is_stalled = True  # or each further reply would wait as long
+                return
+            await asyncio.sleep(MEASURE_INTERVAL_SECONDS)
+        self._is_stalled = False
 
     def fits(self) -> bool:
         """Charge for buffers that are still empty. If a limit refuses that, the caller must drop them."""

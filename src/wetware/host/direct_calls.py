@@ -12,8 +12,8 @@ Invariants:
 2. A call that is not accepted has no effect, and the guest repeats it over its connection. So the limits here
    restrict no program.
 3. Calls start in the order of sending, on the event loop. None starts while the guest has more than
-   `PAUSE_AT_UNREAD_BYTES` of unread replies, and a reply that finds more than `MAX_UNREAD_BYTES` becomes
-   an error.
+   `PAUSE_AT_UNREAD_BYTES` of unread replies. A reply that finds more than `MAX_UNREAD_BYTES` becomes an
+   error, unless the process can be charged for it.
 4. A call keeps its slot until its reply is read or its cancellation is carried out.
 5. The end of the process cancels its calls, even those that are being read, and releases the capabilities.
 6. The guest's connection has the same `sender`, so a call cannot overtake a large one by the other way.
@@ -31,6 +31,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 from wetware.base.steps import QUEUES, Place
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
+from wetware.capnp.rpc.core.answers import unread_replies_message
 from wetware.capnp.rpc.core.capability import Answer
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
@@ -141,12 +142,13 @@ class DirectCalls:
 
     Attributes:
         on_traffic: called with the size of each call and reply (`buffer_charge.py`).
+        spare_bytes: returns how many more bytes of replies the process can be charged for.
     """
 
     __slots__ = (
         *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_kept", "_lock", "_queued"),
         *("_replies", "_unread_bytes", "_usages", "_waiting", "on_traffic", "replies_read"),
-        "sender",
+        *("sender", "spare_bytes"),
     )
 
     def __init__(self, capabilities: Mapping[str, Any], usages: Sequence[Usage]) -> None:
@@ -165,6 +167,7 @@ class DirectCalls:
         self._waiting: Waker | None = None
         self.replies_read = 0
         self.on_traffic: Callable[[int], None] | None = None
+        self.spare_bytes: Callable[[], int] | None = None
 
     # --- on the thread that runs the guest ---
     def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
@@ -338,9 +341,9 @@ class DirectCalls:
 
     def _finish(self, call: _Call, reply: str) -> None:
         call.pending = None
-        if self._unread_bytes > MAX_UNREAD_BYTES:
-            error = OverloadedError(f"the caller is not reading: {self._unread_bytes} bytes are queued")
-            reply = _encode_failure(error)
+        is_behind = self._unread_bytes > MAX_UNREAD_BYTES
+        if is_behind and (self.spare_bytes is None or len(reply) > self.spare_bytes()):
+            reply = _encode_failure(OverloadedError(unread_replies_message(self._unread_bytes)))
         if call.number < FIRST_CALL_WITH_DETAILS and reply[0] == "f":
             reply = reply.partition("\0")[0]  # an older interpreter would show the details in the message
         with self._lock:

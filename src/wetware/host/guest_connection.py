@@ -8,8 +8,9 @@ Invariants:
    account: it always returns the session that the spawner granted.
 3. The connection closes when the process ends, but the process can outlive the connection. The session ends
    with the connection.
-4. A call that exceeds the connection's limits is rejected. A guest that sends an oversized message, or leaves
-   more than `send_bytes` unread, is killed with `Limit(which)`.
+4. A guest's call that exceeds the connection's limits is rejected. Calls and replies for the guest wait until
+   it has room. It is killed with `Limit(which)` if it sends an oversized message, or leaves more than
+   `send_bytes` of rejections and echoes unread.
 5. The event handler is called for one event at a time, and only for the latest one, so an unresponsive guest
    costs one call. A handler that fails is dropped.
 6. Calls, requests and bytes are counted for the process and its ancestors (`spawn/usage.py`).
@@ -20,6 +21,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import sys
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, QUEUES, Place, Steps
@@ -75,6 +77,9 @@ GUEST_CONNECTION_OPTIONS = Options(
         pause_bytes=1 << 20,
         answer_bytes=96 << 20,
         copied_pointers=NODE_COPIED_POINTERS,
+        reply_bytes=sys.maxsize,  # the process's own limits apply (`BufferCharge.room_for_messages`)
+        shares_calls=False,
+        shares_bytes=False,
         error_details=False,  # or a guest's error, once forwarded, could pass for the node's own
     ),
     seconds_per_turn=0.02,
@@ -95,14 +100,23 @@ PAUSE_GRACE_SECONDS = 1.0
 SURVIVING_CALL_SECONDS = 30.0
 """How long a call may outlive its guest's connection, if the guest has passed on a promise of its results."""
 
-SEND_MARGIN_BYTES = 1 << 20
-"""How far the unsent bytes may exceed `send_bytes`, so that the last admitted response still fits."""
+_INTERPRETER_BYTES: Final = 48 << 20
+_MEMORY_PER_CALL_BYTE: Final = 4
+"""A guest holds a running call's message and its decoded arguments, and needs further copies to decode it."""
+_MIN_CALL_BYTES: Final = 1 << 20
+_MAX_CALL_BYTES: Final = 96 << 20
 
 # The memory of the host's objects, apart from the messages that they refer to.
 _RUNNING_CALL_BYTES: Final = 6 << 10
 _TREE_ENTRY_BYTES: Final = 2560
 _TABLE_ENTRY_BYTES: Final = 1 << 10
 _QUEUED_MESSAGE_BYTES: Final = 320
+
+
+def _call_bytes_for(memory: int) -> int:
+    """Return the total size of the calls that a guest with this memory limit may have to hold at once."""
+    fitting = (memory - _INTERPRETER_BYTES) // _MEMORY_PER_CALL_BYTE
+    return min(max(fitting, _MIN_CALL_BYTES), _MAX_CALL_BYTES)
 
 
 class GuestConnection:
@@ -188,6 +202,8 @@ class GuestConnection:
                 self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)
             )
             self._connection.trace(self._trace)
+            pipe.peer.connection.spare_bytes = self.process.buffers.room_for_messages
+            pipe.peer.connection.flow.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
             if self.process.direct_calls is not None:
@@ -195,6 +211,7 @@ class GuestConnection:
             elif (sender := answers.sender) is not None:
                 sender.on_growth = self.process.buffers.add_source(lambda: sender.decoded_bytes)
                 sender.on_cpu, sender.account = self.process.charge_cpu, self._account
+                sender.wait_for_room = self.process.buffers.wait_for_room
             self._pipe = pipe
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
@@ -261,11 +278,9 @@ class GuestConnection:
         self._on_traffic(pipe.waiting + pipe.peer.connection.answers.bytes_kept)
         if pipe.has_ended:
             self._end()
-        elif pipe.waiting > GUEST_CONNECTION_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
-            # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
-            self._kill_for_limit(
-                Limit("send_bytes", pipe.waiting, GUEST_CONNECTION_OPTIONS.limits.send_bytes)
-            )
+        elif (unread := pipe.peer.encoder.queued_other_bytes) > GUEST_CONNECTION_OPTIONS.limits.send_bytes:
+            # These are rejections and echoes of unknown messages, which no other limit counts.
+            self._kill_for_limit(Limit("send_bytes", unread, GUEST_CONNECTION_OPTIONS.limits.send_bytes))
             pipe.kill("the guest has stopped reading from its connection")
         elif self._backpressured and pipe.accepts_input:
             self._backpressured = False

@@ -263,8 +263,10 @@ class Process:
     def charge_for(self, calls: DirectCalls) -> None:
         """Charge this process for the memory and the CPU time of these calls."""
         calls.on_traffic = self.buffers.add_source(calls.held_bytes)
+        calls.spare_bytes = self.buffers.room_for_messages
         calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
         calls.sender.account = self.account_name
+        calls.sender.wait_for_room = self.buffers.wait_for_room
 
     @property
     def account_name(self) -> str | None:

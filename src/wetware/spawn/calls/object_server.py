@@ -28,7 +28,7 @@ from contextlib import ExitStack, closing, nullcontext
 from contextvars import ContextVar, copy_context
 from functools import lru_cache, partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, TypeVar, cast
 
 from wetware.base.allowance import UsageLimiter
 from wetware.base.in_guest import IS_GUEST
@@ -39,7 +39,7 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import SMALL_BYTES, encode_or_copy
 from wetware.base.values.plain_values import to_sendable
 from wetware.capnp.client import Client, hook_of, resolved
-from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, answered_probe
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
@@ -60,6 +60,7 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
     from wetware.base.values.declared_fields import Declared
+    from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.wire.message_reader import Sender
 
 __all__ = [
@@ -133,6 +134,12 @@ def _behind_leashes(held: Client | Server) -> ExportedObject | None:
     return server if isinstance(server, ExportedObject) else None
 
 
+async def _answer_probe(server: ExportedObject, _params: object, _call: object) -> Answer:
+    """Answer a probe of flow control once the earlier calls have begun, which they do with a slot."""
+    async with server._semaphore:  # noqa: SLF001 - of this file
+        return answered_probe()
+
+
 class ExportedObject(HostObject_Server):
     """The RPC server for an exported object or function. A function is served as a method named "".
 
@@ -147,6 +154,7 @@ class ExportedObject(HostObject_Server):
     )
 
     HANDOFF = True
+    METHODS: ClassVar = {**HostObject_Server.METHODS, (PROBE_INTERFACE, 0): ("probe", _answer_probe)}
     _handle_kind = "object"
 
     def __init__(
@@ -276,6 +284,8 @@ class ExportedObject(HostObject_Server):
                     result = await result
             has_run = True
             if type(result) in _SCALAR_TYPES:
+                if isinstance(result, str | bytes) and len(result) > SMALL_BYTES:
+                    await _wait_for_room(sender, len(result))
                 return {"result": plain_data.encode_converted(result)}
             declared = declaration.result if self.source is None else self.source.declared
             fields: dict[str, object] = {}
@@ -352,6 +362,7 @@ class ExportedObject(HostObject_Server):
     async def _encode(self, copied: tuple[Steps[bytes], int], call: object) -> bytes:
         """Encode the copy of a large result in steps, at the caller's cost."""
         sender: Sender | None = getattr(call, "sender", None)
+        await _wait_for_room(sender, copied[1])
         with closing(Place(sender)), self._held_arguments().holding(copied[1], sender):
             return await in_steps_for(call, *copied)
 
@@ -369,6 +380,12 @@ class ExportedObject(HostObject_Server):
         with closing(Place(getattr(call, "sender", None))) as place, postponing_cancellation(call):
             async with self._held_arguments().turn(MAX_DECODED_BYTES, place):
                 return await in_steps_for(call, steps, size)
+
+
+async def _wait_for_room(sender: Sender | None, size: int) -> None:
+    """Keep a large result in this program, and its call in its slot, until the caller has room for it."""
+    if sender is not None and sender.wait_for_room is not None:
+        await sender.wait_for_room(size)
 
 
 @lru_cache(1024)  # once for each function
