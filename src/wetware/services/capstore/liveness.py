@@ -32,10 +32,15 @@ def final_target(capability: Client) -> Any:
 
 
 def is_lost(capability: Client) -> bool:
-    """Return whether calls are known to fail, because the connection closed or the capability was revoked."""
+    """Return whether calls are known to fail, because the connection closed or the capability was revoked.
+
+    A paused client counts as lost too (`host/paused_clients.py`).
+    """
     end = final_target(capability)
     connection = getattr(end, "connection", None)
-    return isinstance(end, BrokenCap) or (connection is not None and connection.error is not None)
+    if connection is not None and (connection.error is not None or connection.is_peer_paused):
+        return True
+    return isinstance(end, BrokenCap)
 
 
 def is_remote(capability: Client) -> bool:

@@ -55,6 +55,8 @@ class Connection:
         exceeded: the limit that the peer exceeded, if the connection was ended for that reason.
         handoff: the three-party handoff state of this connection; None if the connection supports only level
             1 of the RPC protocol.
+        is_peer_paused: whether the peer is silent for longer than the keep-alive allows, but stays connected.
+        own_silence: the seconds for which this side was silent, if the peer has disconnected for that reason.
         tolerated_outages: durations in seconds. The connection outlasts a silence of the longest one.
     """
 
@@ -71,7 +73,9 @@ class Connection:
         "exports",
         "handoff",
         "imports",
+        "is_peer_paused",
         "limits",
+        "own_silence",
         "questions",
         "tail_calls",
         "tolerated_outages",
@@ -91,6 +95,8 @@ class Connection:
         self.wire = wire
         self.limits = limits or Limits()
         self.tolerated_outages: list[float] = []
+        self.is_peer_paused = False
+        self.own_silence = 0.0
         self.tail_calls = tail_calls
         self.ending: Callable[[Connection], None] | None = None
         self.error: BaseException | None = None

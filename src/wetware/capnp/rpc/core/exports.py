@@ -200,6 +200,11 @@ class Exports:
             return None
         return entry.resolution
 
+    def revoke(self, entry: Export, error: BaseException) -> None:
+        """Drop the peer's reference. Its calls fail with `error` until it releases the entry."""
+        self._clean_up_export(entry)
+        entry.cap = BrokenCap(error)
+
     def disconnect(self) -> None:
         """Drop all entries, because the connection has ended."""
         entries, self.entries = self.entries, {}

@@ -32,6 +32,7 @@ class Question(Answer):
         id: the question id.
         exports: the descriptors of the capabilities in its params.
         finished: whether its `Finish` was sent.
+        interface_id: the interface that was called; 0 if the request is not a call.
         is_forwarded: whether the call came from a connection, to which its results will go.
         returned: whether its `Return` was received.
         tail: whether this is a tail call, whose results the peer uses to answer one of its own calls.
@@ -45,6 +46,7 @@ class Question(Answer):
         "exports",
         "finished",
         "id",
+        "interface_id",
         "is_forwarded",
         "returned",
         "tail",
@@ -59,6 +61,7 @@ class Question(Answer):
         self._used: set[Path] | None = None
         self._resolved_pipes: dict[Path, Cap] | None = None
         self.id = number
+        self.interface_id = 0
         self.exports = exports
         self.finished = False
         self.returned = False

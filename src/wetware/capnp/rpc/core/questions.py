@@ -90,6 +90,7 @@ class Questions:
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps)
             question = Question(connection, number, descriptors)
+            question.interface_id = interface_id
             question.is_forwarded = is_forwarded
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
         except WetwareError as error:
