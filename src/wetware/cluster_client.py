@@ -42,6 +42,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE_SECONDS, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
 from wetware.client.node_trust import NodeTrust
+from wetware.client.own_pauses import ActiveTimeout
 from wetware.cluster.environment import (
     DEFAULT_TIMEOUT,
     default_namespace,
@@ -423,7 +424,7 @@ class ClusterClient(RemoteWorkMethods):
         With `writes`, the error says that the outcome is unknown.
         """
         try:
-            async with asyncio.timeout(seconds - elapsed) as limit:
+            async with ActiveTimeout(seconds - elapsed) as limit:
                 yield
         except TimeoutError:
             if not limit.expired():

@@ -59,6 +59,7 @@ from wetware.host.cluster_services import ClusterServices
 from wetware.host.extension import ClusterContext, log_extension_errors
 from wetware.host.handoffs import NodeHandoffs
 from wetware.host.node_metadata import NO_WORK_META_ENTRY, NodeMetadata, check_user_metadata
+from wetware.host.paused_clients import allow_pauses
 from wetware.host.required_isolation import check_nodes_enforce_isolation
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
@@ -79,7 +80,9 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.vat import Connection
     from wetware.capnp.runtime import Server
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.heartbeat import Heartbeat
+    from wetware.cluster.core.policy import Grant
     from wetware.cluster.core.routing_table import Record
     from wetware.cluster.core.settings import Settings
     from wetware.cluster.keys.cluster_key import KeyRing
@@ -88,6 +91,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
     from wetware.cluster.net.secure_connection import TlsConnection
     from wetware.host.guest_sessions import Guests
+    from wetware.schema.core_capnp import Session_Builder
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
 
 __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
@@ -563,7 +567,13 @@ class Cluster:
             self._running_components.peers.admit(secured)
 
     def _create_login_server(self, connection: Connection) -> Terminal:
-        return Terminal(channel_of(connection), self.policy, self._sessions.make)
+        def make_session(account: PeerId, grant: Grant, keyless_sender: Sender | None) -> Session_Builder:
+            session = self._sessions.make(account, grant, keyless_sender)
+            if self.peers.is_client(account, connection):
+                allow_pauses(connection, account)  # only now, or a stranger could keep a silent connection
+            return session
+
+        return Terminal(channel_of(connection), self.policy, make_session)
 
     async def topic(self, name: str) -> Topic:
         """Join a pub/sub topic. Raises `LimitError` if there are too many topics."""

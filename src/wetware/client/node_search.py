@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.versions import OutdatedNodesError
 from wetware.capnp.rpc.giver_network import GiverOnlyNetwork
+from wetware.client.own_pauses import watch_own_pauses
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
@@ -266,6 +267,7 @@ class NodeSearch:
                 self._check_pins(address, secured.peer.peer)
                 session = await log_in(connection, self.key)
                 check_node_version(session)
+                watch_own_pauses(connection, session)
             except BaseException:
                 connection.kill()
                 raise

@@ -19,7 +19,6 @@ Tests: `tests/client/test_remote.py`.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import logging
 import os
@@ -33,7 +32,8 @@ from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, DisconnectedError
-from wetware.client.remote_process import RemoteProcess, SpawnResponse
+from wetware.client.own_pauses import ActiveTimeout
+from wetware.client.remote_process import LostBySilence, RemoteProcess, SpawnResponse
 from wetware.client.remote_site import RemoteSite
 from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
@@ -421,6 +421,8 @@ class RemoteNode(RemoteWorkMethods):
         result = await run(self, source, **spec)
         if isinstance(result.reason, NodeLost | Shutdown):
             how = "was lost" if isinstance(result.reason, NodeLost) else "was stopped"
+            if isinstance(result.reason, LostBySilence):
+                how = "has disconnected this program for its silence"
             raise NodeLostError(
                 f"{self.name} {how} before the run finished; its side effects were not undone",
                 node=self.name,
@@ -578,7 +580,7 @@ class RemoteNode(RemoteWorkMethods):
     async def ask(self, question: Awaitable[T]) -> T:
         """Await a request with the node's timeout. Raises `NodeLostError` if it expires."""
         try:
-            async with asyncio.timeout(self.timeout) as limit:
+            async with ActiveTimeout(self.timeout) as limit:
                 return await question
         except TimeoutError:
             if not limit.expired():

@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from wetware.capnp.client import Client
+from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.client.reconnecting import ReconnectingProcess
 from wetware.errors import ClosedError, LocalError
@@ -36,7 +36,16 @@ if TYPE_CHECKING:
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.usage import Usage
 
-__all__ = ["RemoteProcess", "SpawnResponse"]
+__all__ = ["LostBySilence", "RemoteProcess", "SpawnResponse"]
+
+
+class LostBySilence(NodeLost):
+    """The node may be healthy: it has disconnected this program, which was silent for too long."""
+
+    __slots__ = ()
+
+    def __str__(self) -> str:
+        return f"lost because this program was silent towards node {self.node}"
 
 
 class SpawnResponse(NamedTuple):
@@ -143,7 +152,9 @@ class RemoteProcess(ProcessHandle):
         try:
             self.reason = reason_of((await self.capability.reason()).reason, self.node.peer)
         except (DisconnectedError, ClosedError):
-            self.reason = NodeLost(self.node.name)
+            connection = getattr(resolved(hook_of(self.capability)), "connection", None)
+            was_silent = connection is not None and connection.own_silence
+            self.reason = LostBySilence(self.node.name) if was_silent else NodeLost(self.node.name)
         await self._wait_for_last_output()
         if self._share is not None:
             await self._share.end()

@@ -6,8 +6,9 @@ caps a new process's limits. A policy or a parent can require isolation (`Execut
 `required_isolation.py`). `exit_records.py` retains exit reasons, and `process_stack.py` reads stacks.
 
 Sessions. `terminal.py` logs a client in, `account_sessions.py` builds its session, and `client_session.py`
-owns the processes that it spawns. `guest_sessions.py` and `guest_connection.py` give a guest its session and
-its RPC connection. Features add capabilities through `extension.py`, and report through `Extension.metrics`.
+owns the processes that it spawns. `paused_clients.py` keeps a silent client connected, but ends its leases
+and names. `guest_sessions.py` and `guest_connection.py` give a guest its session and its RPC connection.
+Features add capabilities through `extension.py`, and report through `Extension.metrics`.
 
 Direct calls. A Python guest passes the arguments for a granted function in one host call, without a
 connection or a login, and `direct_calls.py` forwards them to the capability in its session. A call still uses

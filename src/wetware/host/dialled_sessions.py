@@ -10,6 +10,8 @@ Invariants:
 2. Revoking an account breaks every capability that has crossed one of its membranes, in either direction.
 3. A wrapped capability is proxied by this node, so no handoff bypasses the membrane.
 4. A capability that is passed back to its own node is recognised there, as it is without a membrane.
+5. Leases that were granted through a membrane are known (`is_dialled_lease`). The node that has granted one
+   cannot see that its holder is silent, so this node ends it (`paused_clients.py`).
 
 Tests: `tests/host/test_handoff.py`.
 """
@@ -17,16 +19,32 @@ Tests: `tests/host/test_handoff.py`.
 from __future__ import annotations
 
 import weakref
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.remote import ImportCap
-from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.rpc.membrane import Membrane, methods, unwrap_membranes
+from wetware.schema.store_capnp import Store
 
 if TYPE_CHECKING:
-    from wetware.capnp.rpc.core.capability import Cap
+    from wetware.capnp import hooks
+    from wetware.capnp.rpc.core.capability import Answer
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["DialledSessions"]
+__all__ = ["DialledSessions", "is_dialled_lease"]
+
+_LEASE_METHODS: Final = methods(Store, "lease")
+_leases: Final[weakref.WeakSet[Cap]] = weakref.WeakSet()
+
+
+def is_dialled_lease(cap: Cap) -> bool:
+    """Return whether an unwrapped capability is a lease of a dialled session."""
+    return cap in _leases
+
+
+def _record_lease(answer: Answer) -> None:
+    if answer.content is not None:
+        _leases.update(unwrap_membranes(cap) for cap in answer.content.caps if isinstance(cap, Cap))
 
 
 class _SessionMembrane(Membrane):
@@ -46,6 +64,14 @@ class _SessionMembrane(Membrane):
             if handoff is not None and handoff.peer == self._peer:
                 return cap  # otherwise the other node would get a proxy for its own object
         return super().wrap_or_unwrap(cap, inward=inward)
+
+    def send(
+        self, cap: Cap, interface_id: int, method_id: int, content: hooks.Content, hints: int, inward: bool
+    ) -> Answer:
+        answer = super().send(cap, interface_id, method_id, content, hints, inward)
+        if inward and (interface_id, method_id) in _LEASE_METHODS:
+            answer.listen(lambda _: _record_lease(answer))
+        return answer
 
 
 class DialledSessions:

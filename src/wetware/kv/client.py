@@ -14,6 +14,7 @@ import contextlib
 import math
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.client_silence import HOLDER_WAS_SILENT
 from wetware.base.keyword_arguments import to_seconds
 from wetware.capnp.client import hook_of, release, resolved
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
@@ -196,6 +197,20 @@ async def _wait_until_unlocked(store: Store, key: str) -> None:
         return True
 
     await _wait_while(store, key, is_taken)
+
+
+async def _unlock(lease: HeldLease, key: str) -> None:
+    try:
+        await LeaseClient(hook_of(lease.capability)).end()
+    except WetwareError as error:  # the node retries in the background
+        if error.error_code == HOLDER_WAS_SILENT:
+            import logging  # slow to import in a guest
+
+            logging.getLogger("wetware.store").warning(
+                "the lock %r was lost before its block ended, because %s: run blocking code in a thread",
+                key,
+                error,
+            )
 
 
 class Store:
@@ -408,8 +423,7 @@ class Store:
                         with lock._registered(), _tolerating_outage(lease, seconds):  # noqa: SLF001 - not for users
                             yield lock
                     finally:
-                        with contextlib.suppress(WetwareError):  # the node retries in the background
-                            await LeaseClient(hook_of(lease.capability)).end()
+                        await _unlock(lease, key)
                     return
 
     # --- restricted handles

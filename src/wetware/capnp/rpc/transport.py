@@ -11,7 +11,8 @@ Invariants:
    not count here. Beyond `send_bytes`, calls and answers fail with `overloaded`.
 4. A peer is disconnected if it is silent for `keep_alive` and then ignores a ping for `patience`, if it reads
    nothing for `patience` while bytes are queued, or if a message takes longer than `message_deadline`. The
-   ping is an undefined message, which every peer echoes (rpc.capnp, `Message.unimplemented`).
+   ping is an undefined message, which every peer echoes (rpc.capnp, `Message.unimplemented`). If the link
+   has a `PausablePeer`, only that object ends it for silence, and the other two timeouts stand still.
 5. A graceful close first sends the finished answers, and waits a bounded time for the peer to read them.
 6. Over TCP, while many answers are outstanding and arrive in tiny reads, the kernel briefly coalesces them.
    Any write turns that off, so that sequential calls are never delayed.
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from wetware.capnp.rpc.core.capability import Cap
+    from wetware.capnp.rpc.pausable_peer import PausablePeer
     from wetware.capnp.rpc.runner import Runner
 
 __all__ = ["Link", "Options", "StreamLink"]
@@ -290,8 +292,9 @@ class StreamLink(Link):
 
     Attributes:
         silent: the seconds since the peer last sent anything, counted only while reading.
-        peer_name: the name by which error messages refer to the peer after the peer has closed the
-            connection.
+        peer_name: the name by which error messages refer to the peer.
+        pausable: if set, the peer may stay silent beyond the keep-alive, for as long as this object allows.
+        explain_loss: returns the message for a connection that the peer has ended, given the default one.
     """
 
     def __init__(
@@ -311,6 +314,8 @@ class StreamLink(Link):
         self._write_stall_seconds = 0.0
         self._partial_message_seconds = 0.0
         self.peer_name = "the peer"
+        self.pausable: PausablePeer | None = None
+        self.explain_loss: Callable[[str], str] = str
         self._written = 0
         self._bytes_written = 0
         self._messages_at_last_check = 0
@@ -361,7 +366,10 @@ class StreamLink(Link):
         """Handle bytes that were read into the buffer."""
         if self._closing:
             return  # handling them would close the socket before the peer has read the last answers
-        self._received_since_check = True
+        if not self._received_since_check:
+            self._received_since_check = True
+            if self.pausable is not None:
+                self.pausable.on_responsive()  # not at the next check, or these messages would meet a pause
         self.runner.turns.begin_read()
         if self._reading_into_message:
             self._process_input(self.peer.buffer_updated, nbytes)
@@ -380,7 +388,7 @@ class StreamLink(Link):
     def eof_received(self) -> bool:
         """Handle the peer's half-close. The peer may still read pending output."""
         self.flush()
-        self.end_after_input(f"{self.peer_name} has closed the connection")
+        self.end_after_input(self.explain_loss(f"{self.peer_name} has closed the connection"))
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -391,7 +399,7 @@ class StreamLink(Link):
             self._coalescing.cancel()
         self._transport = None
         why = "the connection was lost" if exc is None else f"the connection was lost: {exc}"
-        self.end_after_input(why)
+        self.end_after_input(self.explain_loss(why))
         self.peer.encoder.probe = None
 
     def pause_writing(self) -> None:
@@ -490,40 +498,51 @@ class StreamLink(Link):
         transport, options, peer = self._transport, self.options, self.peer
         if transport is None:
             return
+        has_received = self._received_since_check
+        self._received_since_check = False
         waiting = transport.get_write_buffer_size()
         gone = self._written - waiting
-        self._write_stall_seconds = (
-            self._write_stall_seconds + tick if waiting and gone == self._bytes_written else 0.0
+        is_write_stalled = waiting > 0 and gone == self._bytes_written
+        is_message_stalled = (
+            peer.partial_message_bytes > 0 and peer.messages_in == self._messages_at_last_check
         )
-        if self._received_since_check and peer.partial_message_bytes and self._written == self._bytes_written:
+        if has_received and peer.partial_message_bytes and self._written == self._bytes_written:
             # On a slow path, the sender's own ping waits behind its data, so it would give up on this vat.
             peer.encoder.ping()
         self._bytes_written = gone
-        if self._received_since_check or not self._reading or peer.held:
+        self._messages_at_last_check = peer.messages_in
+        # Input that waits for this side excuses a silence. If it waits because the peer is not reading, it
+        # does not, or a paused peer with a backlog would never count as silent.
+        if has_received or ((not self._reading or peer.held) and not is_write_stalled):
             self.silent = 0.0
-            self._received_since_check = False
         else:
             before = self.silent
             self.silent = before + tick
             if before < options.keep_alive <= self.silent:
                 peer.encoder.ping()
-        partial = peer.partial_message_bytes
-        self._partial_message_seconds = (
-            self._partial_message_seconds + tick
-            if partial and peer.messages_in == self._messages_at_last_check
-            else 0.0
-        )
-        self._messages_at_last_check = peer.messages_in
-        if self.is_outage_tolerated:
-            self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
-        elif self._write_stall_seconds >= options.patience:
-            self.kill("timed out: the peer is not reading")
-        elif self.silent >= options.keep_alive + options.patience:
-            self.kill("the peer does not answer")
-        elif self._partial_message_seconds >= options.message_deadline:
-            self.kill("timed out: the peer did not complete its message")
+        # A paused peer can neither read nor finish its message, so only its active time counts for these.
+        active = tick if self.pausable is None or has_received else 0.0
+        self._write_stall_seconds = self._write_stall_seconds + active if is_write_stalled else 0.0
+        self._partial_message_seconds = self._partial_message_seconds + active if is_message_stalled else 0.0
+        why = self._timeout_reason(tick, is_write_stalled=is_write_stalled)
+        if why and not self.is_outage_tolerated:
+            self.kill(why)
         else:
             self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
+
+    def _timeout_reason(self, tick: float, *, is_write_stalled: bool) -> str:
+        """Return why the connection has timed out, or "" if it has not."""
+        options = self.options
+        if self._write_stall_seconds >= options.patience:
+            return f"timed out: {self.peer_name} is not reading"
+        if self.pausable is not None:
+            if why := self.pausable.check(tick, is_write_stalled=is_write_stalled):
+                return why
+        elif self.silent >= options.keep_alive + options.patience:
+            return f"{self.peer_name} does not answer"
+        if self._partial_message_seconds >= options.message_deadline:
+            return f"timed out: {self.peer_name} did not complete its message"
+        return ""
 
     # --- closing
 

@@ -1,6 +1,7 @@
 """Finds the connections that a change of address has broken, long before their keep-alive does.
 
-A TCP acknowledgement counts as an answer, so a frozen peer or a slow upload keeps its connection.
+A TCP acknowledgement counts as an answer, so a frozen peer or a slow upload keeps its connection. In the same
+way, `is_machine_silent` tells a dead machine from a paused program.
 
 The tests are in `tests/cluster/test_moves.py`.
 """
@@ -8,6 +9,7 @@ The tests are in `tests/cluster/test_moves.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 import struct
 import weakref
@@ -19,9 +21,14 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
 
 __all__ = ["ConnectionChecks", "abort_if_address_is_replaced", "is_losing_packets"]
+__all__ += ["is_machine_silent", "limit_tcp_backoff"]
 
 CHECK_SECONDS: Final = 2.0
 """Seconds within which a connection must show progress. After an outage of 3 s, TCP may pause this long."""
+MAX_BACKOFF_SECONDS: Final = 4.0
+"""The longest pause between TCP's retries after `limit_tcp_backoff`. Linux gives up after 15 of them."""
+_TCP_RTO_MAX_MS: Final = 44
+"""The socket option for that pause, from Linux 6.15 on."""
 _ABORT_REASON: Final = "the connection did not survive a change of address"
 _TCP_INFO: Final = struct.Struct("2xBB20xI92xQQ")
 """`retransmits`, `probes`, `unacked`, `bytes_acked` and `bytes_received` of Linux's `struct tcp_info`."""
@@ -71,6 +78,22 @@ def is_losing_packets(connection: Connection) -> bool:
     """Return whether TCP has timed out repeatedly since the last acknowledgement."""
     info = _tcp_info(sock) if (sock := _tcp_socket(connection)) else ()
     return bool(info) and info[0] > 1
+
+
+def is_machine_silent(connection: Connection) -> bool:
+    """Return whether the other machine has let a TCP packet time out, and has acknowledged nothing since."""
+    info = _tcp_info(sock) if (sock := _tcp_socket(connection)) else ()
+    if not info:
+        return False
+    retransmits, unanswered_probes = info[:2]
+    return retransmits > 0 or unanswered_probes > 1  # one probe may be on its way
+
+
+def limit_tcp_backoff(connection: Connection) -> None:
+    """Make TCP probe a peer that is not reading every few seconds, instead of every two minutes."""
+    if sock := _tcp_socket(connection):
+        with contextlib.suppress(OSError):
+            sock.setsockopt(socket.IPPROTO_TCP, _TCP_RTO_MAX_MS, round(MAX_BACKOFF_SECONDS * 1000))
 
 
 def _tcp_socket(connection: Connection) -> socket.socket | None:

@@ -175,6 +175,10 @@ class Peers:
         found = self._sessions.get(peer)
         return None if found is None or found[0].is_closed else found[0]
 
+    def is_client(self, peer: PeerId, connection: Connection) -> bool:
+        """Return whether the other end of a connection has introduced itself as a client, not as a node."""
+        return self._connections.get(peer, {}).get(connection) == 0
+
     def is_member(self, peer: PeerId) -> bool:
         """Return whether the membership knows `peer`."""
         return self._membership.record(peer) is not None
