@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.remote import ImportCap
-from wetware.capnp.rpc.membrane import Membrane, methods, unwrap_membranes
+from wetware.capnp.rpc.membrane import Membrane, methods, unwrap_outer_membrane
 from wetware.schema.store_capnp import Store
 
 if TYPE_CHECKING:
@@ -34,29 +34,20 @@ if TYPE_CHECKING:
 __all__ = ["DialledSessions", "is_dialled_lease"]
 
 _LEASE_METHODS: Final = methods(Store, "lease")
-_leases: Final[weakref.WeakSet[Cap]] = weakref.WeakSet()
-
-
-def is_dialled_lease(cap: Cap) -> bool:
-    """Return whether an unwrapped capability is a lease of a dialled session."""
-    return cap in _leases
-
-
-def _record_lease(answer: Answer) -> None:
-    if answer.content is not None:
-        _leases.update(unwrap_membranes(cap) for cap in answer.content.caps if isinstance(cap, Cap))
 
 
 class _SessionMembrane(Membrane):
     """A revocable wrapper (membrane) around the sessions that one account has opened on node `peer`."""
 
-    __slots__ = ("__weakref__", "_peer")
+    __slots__ = ("__weakref__", "_peer", "leases")
 
     TRANSPARENT = True
 
     def __init__(self, peer: PeerId) -> None:
         super().__init__()
         self._peer = peer.binary
+        # Not shared between accounts: a program can answer `lease` with any capability that it holds.
+        self.leases: weakref.WeakSet[Cap] = weakref.WeakSet()
 
     def wrap_or_unwrap(self, cap: Cap, *, inward: bool) -> Cap:
         if not inward and isinstance(cap, ImportCap) and cap.connection is not None:
@@ -70,8 +61,22 @@ class _SessionMembrane(Membrane):
     ) -> Answer:
         answer = super().send(cap, interface_id, method_id, content, hints, inward)
         if inward and (interface_id, method_id) in _LEASE_METHODS:
-            answer.listen(lambda _: _record_lease(answer))
+            answer.listen(lambda _: self._record_lease(answer))
         return answer
+
+    def _record_lease(self, answer: Answer) -> None:
+        if answer.content is not None:
+            self.leases.update(cap for cap in answer.content.caps if isinstance(cap, Cap))
+
+
+def is_dialled_lease(cap: Cap) -> bool:
+    """Return whether a capability is a lease that another node has granted to a dialled session."""
+    while (layer := unwrap_outer_membrane(cap)) is not None:
+        membrane, inner = layer
+        if isinstance(membrane, _SessionMembrane) and cap in membrane.leases:
+            return True
+        cap = inner.resolved()
+    return False
 
 
 class DialledSessions:

@@ -98,8 +98,9 @@ class _PausableClient:
             tables.is_peer_paused = True
             _log.info("%s: it keeps its processes, but not its locks and names", why)
         for export in list(tables.exports.entries.values()):
-            end = unwrap_membranes(export.cap.resolved())
-            if is_dialled_lease(end) or (isinstance(end, LocalCap) and isinstance(end.server, LeasedServer)):
+            cap = export.cap  # not `resolved`, which would end a handoff in progress
+            end = unwrap_membranes(cap)
+            if is_dialled_lease(cap) or (isinstance(end, LocalCap) and isinstance(end.server, LeasedServer)):
                 Lease(end).end()  # the client may not be its only holder
                 tables.exports.revoke(export, DisconnectedError(why).with_code(HOLDER_WAS_SILENT))
         # Every capability store probes its providers, and drops a name if that fails. So an open probe
