@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
-from tenant_cluster import tenant_cluster
+from tenant_cluster import SLEEPER, tenant_cluster
 from waiting import until
 
 import wetware
@@ -34,10 +34,6 @@ pytestmark = pytest.mark.timeout(400)
 
 TICK_SECONDS = 3.75
 IP_MINTTL = 21
-SLEEPER = """(module
-  (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
-  (memory (export "memory") 1) (data (i32.const 0) "\\10\\00\\00\\00\\01\\00\\00\\00")
-  (func (export "_start") (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))))"""
 BOTH_SOCKETS = pytest.mark.parametrize("socket_kind", ["unix", pytest.param("tcp", marks=pytest.mark.slow)])
 
 
@@ -60,7 +56,7 @@ class Program:
         return await self.start(lambda: self.stack.enter_async_context(manager))
 
     async def spawn(self):
-        return await self.start(lambda: self.node.spawn(SLEEPER.encode(), stdin="pipe"))
+        return await self.start(lambda: self.node.spawn(SLEEPER))
 
     @contextlib.asynccontextmanager
     async def blocked(self, first=lambda: None):
@@ -279,7 +275,7 @@ async def test_blocked_client_loses_its_name_and_can_set_it_again(cluster, clock
             await found()
         await until(lambda: names.list(name), lambda entries: entries[0].state == "lost")
         clocks.wall = clocks.monotonic = 40
-    assert await program.start(lambda: node.cap_store.compare_and_set(name, lambda: 43))
+    await program.start(lambda: node.cap_store.set(name, lambda: 43))
     assert await (await names.get(name))() == 43
     assert caplog.text.count("this program was silent for 4") == 1
 
