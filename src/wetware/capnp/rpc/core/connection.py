@@ -58,6 +58,8 @@ class Connection:
         handoff: the three-party handoff state of this connection; None if the connection supports only level
             1 of the RPC protocol.
         spare_bytes: if set, returns by how much the unsent bytes may grow before they cost the peer too much.
+        is_peer_paused: whether the peer is silent for longer than the keep-alive allows, but stays connected.
+        own_silence: the seconds for which this side was silent, if the peer has disconnected for that reason.
         tolerated_outages: durations in seconds. The connection outlasts a silence of the longest one.
     """
 
@@ -75,7 +77,9 @@ class Connection:
         "flow",
         "handoff",
         "imports",
+        "is_peer_paused",
         "limits",
+        "own_silence",
         "questions",
         "spare_bytes",
         "tail_calls",
@@ -96,6 +100,8 @@ class Connection:
         self.wire = wire
         self.limits = limits or Limits()
         self.tolerated_outages: list[float] = []
+        self.is_peer_paused = False
+        self.own_silence = 0.0
         self.tail_calls = tail_calls
         self.ending: Callable[[Connection], None] | None = None
         self.error: BaseException | None = None
