@@ -11,7 +11,7 @@ givers and a vat of level 1. In addition to the properties of `simulation.py`:
 import itertools
 import random
 
-from core_vats import content
+from core_vats import INTERFACE, content
 from handoff_vats import HandoffVat, join, leftovers
 from simulation import GIVE, NOTE, Ref, Sim
 
@@ -24,7 +24,9 @@ class RecordingVat(HandoffVat):
         self.sim = sim
 
     def start(self, call):
-        if not call.done:
+        if call.interface_id != INTERFACE:
+            super().start(call)
+        elif not call.done:
             if call.method_id == NOTE:
                 self.sim.record(self, call)
                 call.finish(content(), None)

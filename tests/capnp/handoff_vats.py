@@ -2,12 +2,13 @@
 
 import itertools
 
-from core_vats import SimLink, SimVat
+from core_vats import INTERFACE, SimLink, SimVat
 
 from wetware.capnp.rpc.core.handoff import Handoff
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.provisions import Provisions
 from wetware.capnp.rpc.delegations import Delegations
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.membrane import unwrap_membranes
 
 
@@ -49,6 +50,12 @@ class HandoffVat(SimVat):
         self.unreachable = set()
         self.handoffs = 0
         self._tokens = itertools.count()
+
+    def start(self, call):
+        if call.interface_id == INTERFACE:
+            super().start(call)
+        else:
+            call.finish(None, UnimplementedError("no such interface"))
 
     def random_bytes(self, count):
         return f"{self.name}{next(self._tokens)}".encode().ljust(count, b".")

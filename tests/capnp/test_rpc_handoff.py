@@ -106,10 +106,12 @@ def test_recipient_calls_a_handed_off_capability_directly_even_after_the_giver_d
         "c → a: accept #0, embargoed",
         "c → b: disembargo accept cap 0",
         "b → a: disembargo accept #0",
+        "c → b: disembargo accept cap 0",  # without an id: the handoff has ended, and c keeps the vine
     ]
-    assert set(world.leftovers()) == {"a with c", "c with a"}
+    assert {table for tables in world.leftovers().values() for table in tables} == {"exports", "imports"}
     world.link("a", "b").cut()
     world.link("b", "c").cut()
+    assert set(world.leftovers()) == {"a with c", "c with a"}
     assert world.path(cap) == ["ca"]
     del cap
     assert world.leftovers() == {}
@@ -164,6 +166,81 @@ def test_calls_keep_their_order_when_one_promise_resolves_to_another_during_a_ha
     world.settle("ca")
     world.settle()
     assert world.heard() == ["first", "second"]
+
+
+@pytest.mark.parametrize("stalled", [[], ["ca"]], ids=["after the first", "during the first"])
+def test_repeated_handoff_gives_the_same_capability_at_once_and_keeps_calls_in_order(stalled):
+    world = World()
+    target = world.root("b", "a")
+    first = world.give("b", "c", target, stalled=stalled)
+    say(target, "first")
+    again = world.give("b", "c", target, stalled=["ba", *stalled])
+    assert again.resolved() is first.resolved()
+    say(again, "second")
+    world.settle("ba")
+    assert world.heard() == []
+    world.settle()
+    assert world.heard() == ["first", "second"]
+    assert world.path(again) == ["ca"]
+    del target, first, again
+    assert world.leftovers() == {}
+
+
+def test_capability_stays_the_same_through_a_vat_that_only_forwards_it():
+    world = World("abcd")
+    target = world.root("b", "a")
+    first = world.give("c", "d", world.give("b", "c", target))
+    world.settle()
+    forwarded = world.give("b", "c", target, stalled=["ca"])
+    assert world.give("c", "d", forwarded, stalled=["ca", "da"]) is first.resolved()
+    del target, first, forwarded
+    assert world.leftovers() == {}
+
+
+@pytest.mark.parametrize("module", [handoff, provisions])
+def test_repeated_handoff_beyond_a_limit_gives_the_same_capability_and_keeps_the_order(monkeypatch, module):
+    world = World()
+    target = world.root("b", "a")
+    first = world.give("b", "c", target)
+    monkeypatch.setattr(module, "MAX_OPEN_PROVISIONS", 0)
+    say(target, "first")
+    again = world.give("b", "c", target, stalled=["ba"])
+    assert again is first.resolved()
+    say(again, "second")
+    world.settle("ba")
+    world.settle()
+    assert world.heard() == ["first", "second"]
+
+
+def test_capability_of_a_lost_host_is_still_recognised():
+    world = World()
+    target = world.root("b", "a")
+    first = world.give("b", "c", target)
+    world.link("a", "b").cut()
+    world.link("a", "c").cut()
+    assert world.give("b", "c", target) is first.resolved()
+
+
+def test_giver_cannot_name_the_route_of_another_giver():
+    world = World("abcd")
+    first = world.give("b", "c", world.root("b", "a"))
+    (route,) = world.connection("c", "b").handoff.arrived
+    vine = world.connection("d", "c").exports.describe(world["d"].object("forged"))[1]
+    contact = tuple(route.ljust(handoff.TOKEN_BYTES + 1, b"\0"))
+    forged = world.connection("c", "d").imports.receive((THIRD_PARTY_HOSTED, vine, contact))
+    assert forged is not first.resolved()
+    say(forged, "hello")
+    world.settle()
+    assert (world.heard("a"), world.heard("d")) == ([], ["hello"])
+
+
+def test_giver_without_routes_gets_its_vine_back():
+    world = World()
+    target = world.root("b", "a")
+    world.connection("b", "c").handoff.routes[target] = b"random.."  # as in the tokens of 0.4.0
+    cap = world.give("b", "c", target)
+    assert "b with c" not in world.leftovers()
+    assert world.path(cap) == ["ca"]
 
 
 def test_capability_that_returns_to_its_host_over_another_connection_becomes_local():
@@ -300,7 +377,8 @@ def test_call_ends_and_nothing_leaks_if_the_giver_dies_during_the_handoff(stalle
 def test_handoffs_beyond_a_limit_fall_back_to_proxying(monkeypatch, module, limit):
     monkeypatch.setattr(module, limit, 2)
     world = World()
-    world.give("b", "c", *[world.root("b", "a")] * 3, stalled=["cb"])
+    objects = [world.give("a", "b", world["a"].object(name)) for name in "xyz"]
+    world.give("b", "c", *objects, stalled=["cb"])
     world.settle()
     assert [world.path(cap) for cap in world.received] == [["ca"], ["ca"], ["cb", "ba"]]
 

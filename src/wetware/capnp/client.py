@@ -3,16 +3,18 @@
 Invariants:
 
 1. A client holds only a `Hook` (see `hooks`). Two clients of the same hook are equal, regardless of type.
+   Its hash never changes, even if its promise resolves or it is released (`identity.py`).
 2. A null pointer is read as a client without a hook. It is falsy, and calling it raises `LocalError`
    immediately.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, cast
 
 from wetware.capnp import hooks
 from wetware.capnp.errors import refusal
+from wetware.capnp.identity import identity_of, known_identity
 from wetware.capnp.rpc.stream import null_client_error, send_streaming_call
 from wetware.errors import LocalError
 
@@ -27,8 +29,9 @@ C = TypeVar("C", bound="Client")
 class Client:
     """The base of every generated client class. Used directly, it is a capability of unknown interface."""
 
-    __slots__ = ("__weakref__", "_hook")
+    __slots__ = ("__weakref__", "_hook", "_identity")
 
+    _identity: object  # set by the first hash; most clients never have one
     _id: ClassVar[int] = 0
     METHODS: ClassVar[Mapping[tuple[int, int], Any]] = {}
     """Maps (interface id, method number) to `runtime.MethodInfo`, including inherited methods."""
@@ -42,10 +45,21 @@ class Client:
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Client):
             return NotImplemented
-        return resolved(self._hook) is resolved(other._hook)
+        mine, theirs = _known_identity(self), _known_identity(other)
+        if mine is not None and theirs is not None:
+            return mine is theirs
+        end = resolved(self._hook)
+        if end is not resolved(other._hook):
+            return False
+        if self._hook is not other._hook and getattr(end, "is_promise", False):
+            # Otherwise a later hash of only one of them could part them when the promise resolves.
+            self._identity = other._identity = identity_of(cast("hooks.Hook", end))
+        return True
 
     def __hash__(self) -> int:
-        return hash(id(resolved(self._hook)))
+        if not hasattr(self, "_identity"):
+            self._identity = None if self._hook is None else identity_of(self._hook)
+        return hash(self._identity)
 
     def __repr__(self) -> str:
         return f"<{type(self).__qualname__} {'null' if self._hook is None else self._hook!r}>"
@@ -82,6 +96,13 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self._release()
+
+
+def _known_identity(client: Client) -> object | None:
+    hook = client._hook  # noqa: SLF001 - this file's own slot
+    # First, even if the client has its own: this lets the hook's successor inherit the identity.
+    found = None if hook is None else known_identity(hook)
+    return getattr(client, "_identity", found)
 
 
 def release(client: Client) -> None:

@@ -98,6 +98,8 @@ class Embargoes:
             return
         cap, (kind, where, path), number = what
         end = cap.resolved()
+        if isinstance(end, ImportCap) and end.gates is not None:
+            end = end.gates[-1]  # the reflected calls may be waiting there
         if isinstance(end, PromiseCap):
             end.watch(self._reflect_disembargo, what)
             return

@@ -114,7 +114,9 @@ class Exports:
             if not isinstance(cap, Cap):
                 raise LocalError(f"cannot send a capability of the type {type(cap).__name__}")
             if cap.connection is self._connection and isinstance(cap, ImportCap | RemotePromise):
-                return cap.describe()
+                if not isinstance(cap, ImportCap) or cap.gates is None:
+                    return cap.describe()
+                cap = cap.gates[-1]  # the host's own calls would overtake those that wait there
             promise = cap.is_promise or isinstance(cap, BrokenCap)
         key = id(cap)
         entry = self._by_cap.get(key)
@@ -136,6 +138,10 @@ class Exports:
             elif handoff is not None and handoff.is_transferable(cap):
                 entry.kind = TRANSFERABLE
         entry.count += 1
+        if isinstance(cap, ImportCap) and cap.transferable and self._connection.handoff is not None:
+            contact = self._connection.handoff.contact_without_host(cap)
+            if contact is not None:
+                return (THIRD_PARTY_HOSTED, entry.id, contact)
         return (SENDER_PROMISE if promise else entry.kind, entry.id, None)
 
     def add_vine(self, vine: Vine) -> Export:

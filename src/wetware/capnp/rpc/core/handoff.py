@@ -7,7 +7,7 @@ A *giver* passes a capability of a *host* to a *recipient*:
     recipient -> host        Accept(giver + token, embargo id)
     recipient -> giver       Disembargo(vine, embargo id), which the giver forwards to the host
     host      -> recipient   Return(capability)
-    recipient -> giver       Release(vine), after which the giver sends Finish to the host
+    recipient -> giver       Disembargo(vine, no id) or Release(vine); the giver then sends Finish to the host
 
 Invariants:
 
@@ -18,12 +18,21 @@ Invariants:
 3. Every `Accept` is embargoed. Calls that took the path through the giver, also on a promise for the
    capability, therefore arrive before the first direct call.
 4. Every step has a timeout, and open handoffs are bounded per connection.
+5. The tokens of one capability to one recipient begin with the same *route*. While the recipient holds what
+   the first one gave it, it delivers that again, so that the handles are equal at once. A giver can therefore
+   name only what it has passed on that connection itself. The handoff still runs, for rule 3. If it fails,
+   calls wait for a round trip through the vine, and so for the giver, as they would in rule 2.
+6. The recipient keeps the first vine. Otherwise a giver that only forwards would forget the route.
+7. A repetition waits for the gates of its giver's import. That cannot become a cycle, because an import that
+   already has a route takes no further one from a vat that can have gates.
 
 Only vats that take part in handoffs import this module. Tests: `tests/capnp/test_rpc_handoff.py`.
 """
 
 from __future__ import annotations
 
+import itertools
+import weakref
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
@@ -35,8 +44,10 @@ from wetware.capnp.rpc.core.provisions import (
     ProvisionKey,
     accept_refused_error,
 )
+from wetware.capnp.rpc.core.remote import Gate, ImportCap
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED
 from wetware.capnp.rpc.exceptions import ProtocolError
+from wetware.capnp.wire.message import MessageBuilder
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,12 +57,17 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.exports import Export
     from wetware.capnp.rpc.core.network import Timer
     from wetware.capnp.rpc.core.provisions import Provisions
-    from wetware.capnp.rpc.core.remote import ImportCap
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
 __all__ = ["TOKEN_BYTES", "Handoff"]
 
 TOKEN_BYTES: Final = 16
+ROUTE_BYTES: Final = 8
+"""The part of a token that a repeated handoff shares with the first one: `_ROUTE_MARK` and a number."""
+_ROUTE_MARK: Final = b"ww\x05"
+"""Distinguishes a route from the random tokens of older givers, which would wait for the vine's release."""
+_UNUSED_INTERFACE_ID: Final = 0
+"""No schema has this id, so every object answers a call of it with `unimplemented`."""
 ACCEPT_TIMEOUT_SECONDS: Final = 10.0
 """How long a recipient queues calls before it falls back to the vine."""
 LOST_GIVER_TIMEOUT_SECONDS: Final = 1.0
@@ -80,6 +96,9 @@ class Handoff:
         receiving: the open handoffs that the peer has started, with this vat as recipient.
         promised: the unresolved promises that this vat has passed from or to the peer, each mapped to the
             handoff state of the other connection. A handoff may start when such a promise resolves.
+        routes: the route of each capability that this vat has handed off to the peer.
+        arrived: by route, what the peer's handoffs have given this vat, for as long as that is in use.
+        kept_vines: the vine of each of those imports.
         on_drained: callbacks to run once when `has_outgoing_handoffs` becomes false.
     """
 
@@ -97,6 +116,10 @@ class Handoff:
         self.promised: dict[Export, Handoff] = {}
         self.provided: dict[int, ProvisionKey] = {}
         self.vines: dict[int, _OutgoingHandoff] = {}
+        self.routes: weakref.WeakKeyDictionary[ImportCap, bytes] = weakref.WeakKeyDictionary()
+        self.arrived: weakref.WeakValueDictionary[bytes, Cap] = weakref.WeakValueDictionary()
+        self.kept_vines: weakref.WeakKeyDictionary[ImportCap, ImportCap] = weakref.WeakKeyDictionary()
+        self._route_numbers = itertools.count()
         self.on_drained: list[Callable[[], None]] = []
         connection.handoff = self
 
@@ -115,11 +138,24 @@ class Handoff:
             return None
         if max(len(host.gifts), len(self.gifts)) >= MAX_OPEN_PROVISIONS:
             return None
-        token = self.network.random_bytes(TOKEN_BYTES)
+        if cap not in self.routes:
+            cap.has_route = True
+            self.routes[cap] = _ROUTE_MARK + next(self._route_numbers).to_bytes(
+                ROUTE_BYTES - len(_ROUTE_MARK)
+            )
+        token = self.routes[cap] + self.network.random_bytes(TOKEN_BYTES - ROUTE_BYTES)
         gift = _OutgoingHandoff(cap, host, self, token)
         # The giver's id is the one that the host knows: a program can use another key on each connection.
         contact = token + bytes([len(host.peer)]) + host.peer + host.network.identity
         return (THIRD_PARTY_HOSTED, gift.vine.id, tuple(contact))
+
+    def contact_without_host(self, cap: ImportCap) -> tuple[int, ...] | None:
+        """Return a contact with only the route of `cap`, if that is proxied now, but was handed off before.
+
+        The recipient then recognises it even if its host is lost, or a limit has been reached.
+        """
+        route = self.routes.get(cap)
+        return None if route is None else tuple(route.ljust(TOKEN_BYTES + 1, b"\0"))
 
     def forget(self, gift: _OutgoingHandoff) -> None:
         """Remove a handoff that has ended."""
@@ -161,7 +197,10 @@ class Handoff:
         """
         number, path = target
         if path is None:
-            if (gift := self.vines.get(number)) is not None:
+            gift = self.vines.get(number)
+            if gift is not None and not embargo:
+                gift.close(is_accepted=True)
+            elif gift is not None:
                 # Through the agenda, to stay behind calls that a resolved promise has yet to flush.
                 self.connection.agenda.post(gift.disembargo, embargo)
         elif (key := self.provided.get(number)) is not None:
@@ -211,28 +250,48 @@ class Handoff:
         """Return the capability for a `thirdPartyHosted` descriptor.
 
         The result is either a promise for the handed-off capability, or the vine (the fallback proxy through
-        the giver).
+        the giver), or what an earlier handoff of the same capability has given.
         """
-        if (
-            len(contact) <= TOKEN_BYTES
-            or len(self.receiving) >= MAX_OPEN_PROVISIONS
-            or not self.network.allows_giver(self.peer)
-        ):
+        if len(contact) <= TOKEN_BYTES or not self.network.allows_giver(self.peer):
             return vine
         start = TOKEN_BYTES + 1
         end = start + contact[TOKEN_BYTES]
+        earlier = self.arrived.get(contact[:ROUTE_BYTES])
+        host = contact[start:end]
+        if earlier is not None and _is_broken(earlier):
+            if not host:
+                return earlier
+            earlier = None  # this handoff may give one that works
+        if earlier is not None and earlier.connection is self.connection:  # a fallback proxy needs no embargo
+            return earlier
+        if len(self.receiving) >= MAX_OPEN_PROVISIONS:
+            host = b""
+        if (earlier is None and not host) or len(self.receiving) >= self.connection.limits.imports:
+            return vine
         key = ProvisionKey(contact[end:], self.network.identity, contact[:TOKEN_BYTES])
-        acceptance = _IncomingHandoff(self, vine, key)
+        acceptance = _IncomingHandoff(self, vine, key, earlier)
+        # A local object can have no gate. The bound is needed because many routes can lead to one import.
+        can_record = host != key.recipient and len(self.arrived) < self.connection.limits.imports
+        if earlier is None and can_record and contact.startswith(_ROUTE_MARK):
+            self.arrived[contact[:ROUTE_BYTES]] = acceptance.promise
         # Through the agenda: the promises that this message resolves must stop sending to the giver first.
-        self.connection.agenda.post(acceptance.start, contact[start:end])
-        return acceptance.promise
+        self.connection.agenda.post(acceptance.start, host)
+        return earlier or acceptance.promise
 
     def disconnect(self) -> None:
         """End the handoffs that depend on this connection."""
         for number in list(self.provided):
             self.on_finish(number)
-        for acceptance in self.receiving:
+        for acceptance in list(self.receiving):
             acceptance.expire_in(LOST_GIVER_TIMEOUT_SECONDS)
+        self.kept_vines.clear()
+
+
+def _is_broken(earlier: Cap) -> bool:
+    """Return whether what a handoff has given was revoked, or has lost its connection."""
+    if not isinstance(earlier, ImportCap):
+        return not earlier.is_promise
+    return earlier.target is not None or earlier.connection is None or earlier.connection.error is not None
 
 
 class _OutgoingHandoff:
@@ -242,7 +301,7 @@ class _OutgoingHandoff:
     """
 
     def __init__(self, cap: ImportCap, host: Handoff, recipient: Handoff, token: bytes) -> None:
-        self._cap: Cap | None = cap
+        self._cap: ImportCap | None = cap
         self._host = host
         self._recipient = recipient
         self._question = question = host.connection.questions.add()
@@ -255,11 +314,17 @@ class _OutgoingHandoff:
         question.listen(lambda _: self.close())  # the host has disconnected, or does not know `Provide`
 
     def disembargo(self, embargo: bytes) -> None:
-        """Forward the recipient's `Disembargo` to the host."""
+        """Forward the recipient's `Disembargo` to the host, behind the calls that wait at gates."""
+        if self._cap is not None and self._cap.gates is not None:
+            self._cap.gates[-1].watch(self._send_disembargo, embargo)
+        else:
+            self._send_disembargo(embargo)
+
+    def _send_disembargo(self, embargo: bytes) -> None:
         if self._cap is not None:
             self._host.connection.wire.disembargo_accept((self._question.id, ()), embargo)
 
-    def close(self) -> None:
+    def close(self, *, is_accepted: bool = False) -> None:
         """Withdraw the `Provide`. The recipient's fallback proxy (vine) keeps working. Idempotent."""
         cap, self._cap = self._cap, None
         if cap is None:
@@ -271,7 +336,10 @@ class _OutgoingHandoff:
             self._host.connection.questions.finish(question)
             question.settle(None, accept_refused_error())
         del self._recipient.vines[self.vine.id]
-        self._recipient.connection.exports.convert_vine_to_export(self.vine, cap)
+        if is_accepted:
+            self.vine.cap = cap  # not an ordinary export, which would replace all later handoffs
+        else:
+            self._recipient.connection.exports.convert_vine_to_export(self.vine, cap)
         del self.vine  # so that the import is released as soon as the export is
         self._host.forget(self)
         self._recipient.forget(self)
@@ -282,17 +350,28 @@ class _IncomingHandoff:
 
     Attributes:
         promise: a promise that queues calls. It resolves to the host's capability, or to the fallback proxy
-            (vine).
+            (vine). If the handoff repeats an `earlier` one, it is a gate of what that has given.
     """
 
-    def __init__(self, giver: Handoff, vine: ImportCap, key: ProvisionKey) -> None:
-        self.promise = promise(giver.connection.agenda)
+    def __init__(self, giver: Handoff, vine: ImportCap, key: ProvisionKey, earlier: Cap | None) -> None:
+        agenda = giver.connection.agenda
+        self.promise = promise(agenda) if earlier is None else Gate(agenda)
+        self._earlier = earlier
+        self._route = key.token[:ROUTE_BYTES]
         self._giver = giver
         self._vine: ImportCap | None = vine
         self._key = key
         self._answer: Answer | None = None
         self._timer: Timer = giver.network.call_later(ACCEPT_TIMEOUT_SECONDS, self._end)
         giver.receiving[self] = None
+        if earlier is not None:
+            self._hold_calls_of(earlier)
+
+    def _hold_calls_of(self, earlier: Cap) -> None:
+        """Keep the calls of `earlier` behind those that the giver has made since it first passed it."""
+        self._earlier = earlier
+        if isinstance(earlier, ImportCap) and isinstance(self.promise, Gate):
+            earlier.add_gate(self.promise)
 
     def expire_in(self, seconds: float) -> None:
         """Restart the handoff's timeout, so that it expires in `seconds`."""
@@ -304,8 +383,10 @@ class _IncomingHandoff:
         network = self._giver.network
         if host == network.identity:  # the capability has come back to its host over another connection
             self._send_accept(None)
-        else:
+        elif host:
             network.connect(host, self._on_host_connected)
+        else:
+            self._end()
 
     def _on_host_connected(self, host: Connection | None) -> None:
         if host is None or host.error is not None or len(host.questions.entries) >= host.limits.questions:
@@ -340,12 +421,55 @@ class _IncomingHandoff:
             return
         answer, self._answer = self._answer, None
         self._timer.cancel()
-        del self._giver.receiving[self]
         cap: Cap = vine
         if answer is not None and not answer.done:
             answer.cancel()
         elif answer is not None and not isinstance(direct := capability_at(answer, ()), BrokenCap):
             cap = direct
             self._giver.network.on_handoff_accepted(cap, self._giver.peer)
+        if self._earlier is None:
+            self._resolve(cap, vine)
+        elif cap is vine:
+            # Without an embargo, only a reply shows that the giver's earlier calls have arrived.
+            vine.send(_UNUSED_INTERFACE_ID, 0, MessageBuilder()).listen(lambda _: self._open_gate())
+        else:
+            if isinstance(self._earlier, ImportCap) and cap is not self._earlier:
+                self._giver.arrived.pop(self._route, None)  # the host has revoked the earlier one
+            self._open_gate()
+
+    def _resolve(self, cap: Cap, vine: ImportCap) -> None:
+        """End a first handoff."""
+        if self._giver.arrived.get(self._route) is self.promise:
+            cap = self._record_route(cap, vine)
         self.promise.resolve(cap)
-        del self.promise  # a connection attempt may keep this object, which must not keep the capability
+        self._forget()
+
+    def _record_route(self, cap: Cap, vine: ImportCap) -> Cap:
+        """Let the route lead to the accepted capability, if it may. Return the target of the promise."""
+        giver = self._giver
+        repetitions = [each for each in giver.receiving if each._earlier is self.promise]  # noqa: SLF001 - the same class
+        if cap is not vine and isinstance(cap, ImportCap) and not (cap.has_route and giver.peer_accepts):
+            cap.has_route = True
+            for each in repetitions:
+                each._hold_calls_of(cap)  # noqa: SLF001 - as above
+            giver.kept_vines[cap] = vine
+            giver.connection.wire.disembargo_accept(vine.address(), b"")
+        elif cap is vine or repetitions:
+            cap = vine  # calls through the giver are in order without gates
+        else:
+            del giver.arrived[self._route]
+            return cap
+        giver.arrived[self._route] = cap
+        return cap
+
+    def _open_gate(self) -> None:
+        """End a repeated handoff."""
+        if isinstance(self._earlier, ImportCap) and isinstance(self.promise, Gate):
+            self._earlier.open_gate(self.promise)
+        self._forget()
+
+    def _forget(self) -> None:
+        self._timer.cancel()  # the giver's disconnection may have restarted it
+        del self._giver.receiving[self]
+        # A connection attempt may keep this object, which must not keep the capability.
+        del self.promise, self._earlier

@@ -9,45 +9,100 @@ Invariants:
 3. A promise that resolves to another one passes the need for an embargo on to it.
 4. Dropping the last reference to an import releases it; the destructor only queues the release.
 5. After a disconnection, every call on an import fails until `ImportCap.resume` gives it a new target.
+6. While an import has gates, its calls wait. Gates open in the order of their creation.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from wetware.capnp.identity import pass_on_identity
 from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Cap, Path
-from wetware.capnp.rpc.core.promise import PromiseBase
+from wetware.capnp.rpc.core.promise import PromiseBase, PromiseCap
 
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.connection import Connection
     from wetware.capnp.rpc.core.imports import Import
     from wetware.capnp.rpc.core.questions import Question
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
-__all__ = ["ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
+__all__ = ["Gate", "ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
+
+
+class Gate(PromiseCap):
+    """Queues the calls of an import that was handed off again, like the promise of a first handoff.
+
+    It is `resolving` once its handoff has ended, and resolves to the import after all earlier gates.
+    """
+
+    __slots__ = ("newer",)
+
+    def __init__(self, agenda: CallbackQueue) -> None:
+        super().__init__(agenda)
+        self.newer: Gate | None = None
+
+    def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
+        gate = self
+        # A peer that holds this gate may have made earlier calls on the import, which wait at the newest one.
+        while gate.newer is not None:
+            gate = gate.newer
+        return PromiseCap.send(gate, interface_id, method_id, content, hints)
+
+    def let_through(self, cap: ImportCap) -> None:
+        """Send the queued calls now."""
+        self.newer = None
+        self._flush(cap)
 
 
 class ImportCap(Cap):
     """An imported capability that is not a promise.
 
     Attributes:
+        gates: the gates that are still closed, oldest first; None if there are none.
+        has_route: whether this vat has handed it off, or knows it by a route (`handoff.py`).
         target: the replacement capability that `resume` has set. This is usually the same object, reached
             over a new connection.
         transferable: whether the peer allows this capability to be handed off to a third party.
     """
 
-    __slots__ = ("_host_connection", "connection", "entry", "target", "transferable")
+    __slots__ = ("_host_connection", "connection", "entry", "gates", "has_route", "target", "transferable")
 
     def __init__(self, connection: Connection, entry: Import) -> None:
         self.connection = self._host_connection = connection
         self.entry = entry
         self.target: Cap | None = None
         self.transferable = False
+        self.has_route = False
+        self.gates: list[Gate] | None = None
+
+    def add_gate(self, gate: Gate) -> None:
+        """Make all further calls wait until `open_gate` is called with `gate`."""
+        if self.gates is None:
+            self.gates = []
+        else:
+            self.gates[-1].newer = gate
+        self.gates.append(gate)
+
+    def open_gate(self, gate: Gate) -> None:
+        """Send the calls that wait at `gate`, as soon as the earlier gates are open too."""
+        gate.resolving = True
+        self._host_connection.agenda.post(ImportCap._pass_open_gates, self)
+
+    def _pass_open_gates(self) -> None:
+        gates = self.gates
+        self.gates = None  # or the calls would queue again, behind later ones at the newest gate
+        try:
+            while gates and gates[0].resolving:
+                gates.pop(0).let_through(self)
+        finally:
+            self.gates = gates or None
 
     def resume(self, target: Cap) -> None:
         """Send all further calls to `target`, after a reconnection or a revocation."""
         self.target = target.resolved()
+        pass_on_identity(self)
 
     def resolved(self) -> Cap:
         target = self.target
@@ -57,6 +112,8 @@ class ImportCap(Cap):
         return end
 
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
+        if self.gates is not None:
+            return self.gates[-1].send(interface_id, method_id, content, hints)
         if self.target is not None:
             return self.resolved().send(interface_id, method_id, content, hints)
         return self._host_connection.questions.send_call(
