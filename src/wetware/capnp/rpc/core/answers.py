@@ -115,6 +115,7 @@ class AnswerEntry:
             or target.connection is not connection
             or not connection.tail_calls
             or not isinstance(target, ImportCap | RemotePromise)
+            or (isinstance(target, ImportCap) and target.gates is not None)  # it would overtake queued calls
         ):
             return None
         if isinstance(target, RemotePromise):
