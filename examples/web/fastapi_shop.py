@@ -17,7 +17,7 @@ from sqlalchemy.exc import PendingRollbackError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from wetware import AsyncSandbox
+from wetware import AsyncSandbox, shielded
 
 # SQLite has one writer at a time.
 engine = create_async_engine("sqlite+aiosqlite:///shop.db", connect_args={"timeout": 30})
@@ -36,6 +36,7 @@ class Order(Base):
     count: Mapped[int]
 
 
+@shielded  # a query that is cut off would spoil the transaction
 class Orders:
     """One customer's orders. A script can call the public methods, and nothing else."""
 

@@ -81,6 +81,7 @@ __all__ = [
     "leash",
     "process_of",
     "run",
+    "shielded",
 ]
 
 __version__ = "0.5.0"
@@ -145,6 +146,7 @@ _MODULE_BY_NAME = {
     "leash": "leashes.leash",
     "process_of": "spawn.actors",
     "run": "blocking",
+    "shielded": "spawn.calls.shielding",
 }
 
 install()

@@ -51,6 +51,7 @@ from wetware.serving.settings import Serve
 from wetware.spawn.actors import Actor, process_of
 from wetware.spawn.calls.exports import Exports, Proxy, Stream
 from wetware.spawn.calls.host_objects import call_number, exported, idempotency_key
+from wetware.spawn.calls.shielding import shielded
 from wetware.spawn.spec import SpawnSpec
 from wetware.spawn.usage import Usage
 from wetware.work.functions import Functions
@@ -125,6 +126,7 @@ __all__ = [
     "leash",
     "process_of",
     "run",
+    "shielded",
 ]
 
 __version__: str

@@ -33,12 +33,14 @@ from wetware.agents.tool_signatures import (
     is_plain_langchain_tool,
 )
 from wetware.base.guest_protocol.call_log import CallLog
+from wetware.base.uninterrupted import uninterrupted
 from wetware.base.values import plain_data
 from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.spawn.calls.callers import run_in_context
 from wetware.spawn.calls.error_replies import REPORTED_ERRORS
+from wetware.spawn.calls.shielding import marks_of
 from wetware.spawn.calls.typed import check_not_fixed
 
 if TYPE_CHECKING:
@@ -166,10 +168,14 @@ class Tools:
             raise LookupError(
                 f"there is no tool {name[:80]!r}; there are: {', '.join(self._tools) or 'none'}"
             )
+        tool = self._tools[name][0]
+        # A LangChain tool keeps its function in `coroutine`.
+        is_shielded = marks_of({"": getattr(tool, "coroutine", None) or tool}, tool).get("")
         step = self._place.current
         (context := step.context.copy()).run(lambda: _callers.set((*_callers.get(), self)))
         with self._calls.call(name, args, named):
-            return await run_in_context(step.call(partial(self._start, name, args, named)), context)
+            running = step.call(partial(self._start, name, args, named))
+            return await run_in_context(uninterrupted(running) if is_shielded else running, context)
 
     _call.stays_on_node = True  # type: ignore[attr-defined]  # it chooses the place of each tool itself
     _call.refuses_typed = True  # type: ignore[attr-defined]  # `check_fields` reads only lists and dictionaries

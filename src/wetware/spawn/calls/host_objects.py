@@ -24,6 +24,7 @@ from wetware.spawn.calls.call_errors import checked_errors
 from wetware.spawn.calls.callers import Caller, ThreadCaller
 from wetware.spawn.calls.object_server import IDEMPOTENCY_KEY, MAX_CONCURRENT_CALLS, ExportedObject
 from wetware.spawn.calls.offered_methods import offered_methods
+from wetware.spawn.calls.shielding import MARK, marks_of
 from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
@@ -145,6 +146,8 @@ def _export(
     made = ExportedObject(methods, allowances, threads=threads)
     if isinstance(own, ExportedObject):
         made.take_options_of(own)
+    else:
+        made.shielded = marks_of(methods, target)
     return made
 
 
@@ -172,7 +175,8 @@ def as_capability(given: object, wanted: Collection[str] | None = None) -> Clien
     other value goes through `exported`, which raises `LocalError` if it cannot be exported. `wanted` is the
     `only` of a leash, which refuses the other methods itself.
     """
-    if isinstance(given, FunctionType):  # the usual grant of a run, for which `exported` has nothing to check
+    # The usual grant of a run, for which `exported` has nothing to check.
+    if isinstance(given, FunctionType) and not hasattr(given, MARK):
         return ExportedObject({"": given}, ())
     if isinstance(given, Client | Server):
         return given

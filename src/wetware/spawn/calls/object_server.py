@@ -15,6 +15,7 @@ Invariants:
 6. So it is with a large result. It is copied first, because the host's code could change it.
 7. A result exports only its handles (`handles.py`), or itself if it is a generator. They inherit the place of
    their calls and the listed exceptions.
+8. A caller's cancellation stops a call, unless its function is shielded (`shielding.py`) and has started.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from wetware.base.values.plain_steps import SMALL_BYTES, encode_or_copy
 from wetware.base.values.plain_values import to_sendable
 from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc.core.capability import Cap
-from wetware.capnp.rpc.core.local import LocalCap
+from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
@@ -53,6 +54,7 @@ from wetware.spawn.calls.error_messages import shown_message
 from wetware.spawn.calls.error_replies import EXIT_HANDLERS, error_for_guest, error_reply
 from wetware.spawn.calls.generators import CLOSE, GENERATOR_TYPES, GeneratorSource
 from wetware.spawn.calls.handles import HAS_HANDLES, Conventions, capabilities_of, split_handles
+from wetware.spawn.calls.shielding import warn_of_cancellation
 from wetware.spawn.calls.typed import are_exact_arguments, converting_arguments, signature_and_hints
 
 if TYPE_CHECKING:
@@ -138,12 +140,13 @@ class ExportedObject(HostObject_Server):
 
     Attributes:
         errors: The listed exception classes.
+        shielded: The argument of `shielded` for each method to which one applies.
         source: The generator, if this object is behind a stream.
     """
 
     __slots__ = (
         *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots"),
-        *("allowances", "errors", "source", "threads"),
+        *("allowances", "errors", "shielded", "source", "threads"),
     )
 
     HANDOFF = True
@@ -165,6 +168,7 @@ class ExportedObject(HostObject_Server):
         self._shares_slots = False
         self._decoded: DecodedArguments | None = None  # most objects never get a large call
         self.errors: tuple[type[Exception], ...] = ()
+        self.shielded: Mapping[str, bool] = {}
         self.source: GeneratorSource | None = None
 
     def share_slots(self, slots: asyncio.Semaphore) -> None:
@@ -175,6 +179,7 @@ class ExportedObject(HostObject_Server):
     def take_options_of(self, original: ExportedObject) -> None:
         """Make this object a copy of another one, apart from its methods and the place of their calls."""
         self.errors = original.errors
+        self.shielded = original.shielded
         self.source = original.source
         if original._shares_slots:
             self.share_slots(original._semaphore)
@@ -258,16 +263,17 @@ class ExportedObject(HostObject_Server):
             # An object that a job's call has created would otherwise see that key in all its own calls.
             if number or (self.source is None and IDEMPOTENCY_KEY.get()):
                 IDEMPOTENCY_KEY.set(number)
+            run = _shielding(function, call) if self.shielded.get(method) else function
             if caller is None:
-                started, result = _clock(), function(*args, **kwargs)
+                started, result = _clock(), run(*args, **kwargs)
                 if _clock() - started > SLOW_CALL_SECONDS:
                     _warn_of_blocking(getattr(getattr(function, "func", function), "__qualname__", method))
             elif isinstance(caller, ThreadCaller):
                 with ExitStack() as charge:
                     charge.enter_context(self._held_arguments().holding(size, sender))
-                    result = await caller.call(partial(function, *args, **kwargs), charge)
+                    result = await caller.call(partial(run, *args, **kwargs), charge)
             else:
-                result = caller.call(partial(function, *args, **kwargs))
+                result = caller.call(partial(run, *args, **kwargs))
             if inspect.isawaitable(result):
                 if size:
                     with self._held_arguments().holding(size, sender):
@@ -302,6 +308,12 @@ class ExportedObject(HostObject_Server):
                 except Exception as problem:  # noqa: BLE001 - so may the exception's fields
                     return error_reply(error_for_guest(problem, call_in, has_started=True, has_run=True))
             return error_reply(error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
+        except asyncio.CancelledError as cancelled:
+            # If the call is still open, the method has only awaited something that was cancelled.
+            was_torn = has_started and not has_run and getattr(call, "done", False)
+            if EXIT_HANDLERS and was_torn and self.source is None and method not in self.shielded:
+                warn_of_cancellation(function, cancelled)
+            raise
         except SystemExit as end:
             for handler in EXIT_HANDLERS:
                 handler(end)
@@ -369,6 +381,21 @@ class ExportedObject(HostObject_Server):
         with closing(Place(getattr(call, "sender", None))) as place, postponing_cancellation(call):
             async with self._held_arguments().turn(MAX_DECODED_BYTES, place):
                 return await in_steps_for(call, steps, size)
+
+
+def _shielding(function: Callable[..., object], call: object) -> Callable[..., object]:
+    """Return a function that shields `call` when it starts. A `Caller` may first let it wait for a slot."""
+
+    def start(*args: object, **kwargs: object) -> object:
+        if isinstance(call, LocalCall):
+            call.shield()
+        return function(*args, **kwargs)
+
+    async def start_on_loop(*args: object, **kwargs: object) -> object:
+        return await cast("Awaitable[object]", start(*args, **kwargs))
+
+    # A `Caller` would give a plain function a thread, which an async one must not wait for.
+    return start_on_loop if inspect.iscoroutinefunction(function) else start
 
 
 @lru_cache(1024)  # once for each function

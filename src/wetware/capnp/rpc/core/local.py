@@ -9,6 +9,7 @@ Invariants:
    peer can request that the call be delivered first (`Finish.requireEarlyCancellationWorkaround`).
 4. When the last reference to a `LocalCap` is dropped, the host is notified through the agenda, not in the
    destructor.
+5. Nothing stops the handler of a shielded call. Only `force_cancel` settles it before the handler ends.
 """
 
 from __future__ import annotations
@@ -87,6 +88,10 @@ class LocalCap(Cap):
         host.agenda.post(host.on_server_unreferenced, self.server)
 
 
+def _postpones_forever(_call: LocalCall) -> bool:
+    return True
+
+
 class LocalCall(QueuedAnswer):
     """A call to a local object. This object also holds the call's eventual results.
 
@@ -95,7 +100,7 @@ class LocalCall(QueuedAnswer):
         params: the parameters; None once the handler has them, or the call has settled.
         origin: the answer table entry, if the call came over a connection and has not settled.
         sender, tag: those of the parameters, once the handler has them.
-        postpones_cancel: if set, returns whether a cancellation must wait, and then repeats it later.
+        postpones_cancel: if set, returns whether a cancellation must wait, and repeats it later if needed.
         stop: cancels the handler; set by the host while the handler is suspended.
     """
 
@@ -148,6 +153,10 @@ class LocalCall(QueuedAnswer):
             answer = self.origin.tail_call(target, interface_id, method_id, content)
         self.link(target.send(interface_id, method_id, content) if answer is None else answer)
 
+    def shield(self) -> None:
+        """Let the handler run to its end. The call stays open, so that it still counts towards the limits."""
+        self.postpones_cancel = _postpones_forever
+
     def finish(self, content: Content | None, error: BaseException | None) -> None:
         """Settle the call with the outcome of its handler."""
         self.cap = self.params = self.stop = None
@@ -167,6 +176,6 @@ class LocalCall(QueuedAnswer):
         self.cap = self.params = None
         inner = self._inner
         self.settle(None, CallCancelledError("the caller cancelled the call"))
-        if stop is not None:
+        if stop is not None and self.postpones_cancel is not _postpones_forever:
             stop()
         return inner
