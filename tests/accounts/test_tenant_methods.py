@@ -250,6 +250,11 @@ def probes(bob, ada):
             lambda r: not r.items,
             lambda s=store: s.narrow(prefix=f"tenants/{ada.id}/").store.list(),
         )
+        add(
+            "Store.remake",
+            lambda r: not r.store,
+            lambda s=store: s.remake(origin=ada.session.local.store_origin),
+        )
         add("Store.commit", BLIND, lambda s=store, k=keys: s.commit(transaction={"deletes": k}))
         naming = {"puts": [{"key": "k"}], "blobs": [ada.item]}
         add("Store.commit", REFUSED, lambda s=store, t=naming: s.commit(transaction=t))

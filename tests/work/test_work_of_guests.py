@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from waiting import until
 
 from wetware import Cluster, Node, exported
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -88,6 +89,57 @@ async def test_job_can_use_only_the_durable_capabilities_it_was_granted(node):
     assert "clear" not in exported(later).functions
     with pytest.raises(LocalError, match="prefix is unknown"):
         await first.use("1", capabilities={"state": Store(state.capability)})
+
+
+BOTH_INTERFACES = """
+import asyncio
+from wetware.guest import connect, granted
+
+async def main():
+    async with connect() as host:
+        await granted("store").put("old", "1")
+        async with host.store.lock("lock"):
+            await host.store.narrowed("a/").put("new", (await host.store.get("old")).value)
+        assert (await granted("store").get("a/new"))["value"] == b"1"
+        for call in host.store.capability.recover, host.store.narrowed().capability.status:
+            try:
+                await call()
+            except Exception as error:
+                await host.store.put("refused/" + call.__name__, str(error))
+        await host.store.put("done", "")
+        await asyncio.Event().wait()
+
+asyncio.run(main())
+"""
+
+
+async def test_service_uses_its_store_through_both_interfaces_but_cannot_administer_it(node, tmp_path):
+    (program := tmp_path / "program.py").write_text(BOTH_INTERFACES)
+    service = await node.service("writer")
+    await service.run(program, capabilities={"store": node.store})
+    await until(lambda: node.store.get("done"))
+    items = {item.key: item.value async for item in node.store.items()}
+    assert items["old"] == items["a/new"] == b"1"
+    assert b"has no method" in items["refused/recover"]
+    assert b"does not permit" in items["refused/status"]
+
+
+async def test_job_and_function_use_host_store_within_their_prefix(node):
+    source = """
+async def write(key):
+    from wetware.guest import connect
+    async with connect() as host:
+        await host.store.put(key, "1")
+    return (await store.get(key))["value"]
+"""
+    given = {"store": node.store.narrowed("app/")}
+    jobs = await node.jobs("writes")
+    await jobs.use(source + "await write(item)", capabilities=given)
+    await jobs.add(["job"])
+    await node.functions.start(source, "function", name="write", capabilities=given)
+    assert [done.value async for done in jobs.results()] == [b"1"]
+    assert (await node.functions.wait("write")).value == b"1"
+    assert [item.key async for item in node.store.items()] == ["app/function", "app/job"]
 
 
 async def test_guest_cannot_submit_new_code_through_a_capability_for_jobs_services_or_functions(node):

@@ -1,7 +1,8 @@
 """Handles for the key-value store and for blobs that keep working when a client fails over to another node.
 
 Both read the capability from the client's current session at each use. A handle that is passed to a program
-therefore hands over the node's own capability, and the program's calls do not travel through the client.
+therefore hands over the connected node's capability. A program on another node calls that through the client,
+unless it is a store that its own node can remake (`kv/granted_stores.py`).
 """
 
 from __future__ import annotations

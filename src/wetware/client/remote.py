@@ -337,6 +337,10 @@ class RemoteNode(RemoteWorkMethods):
         capabilities = with_network_capabilities(
             spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None)
         )
+        if capabilities:
+            from wetware.kv.granted_stores import remade_stores
+
+            capabilities |= await self.ask(remade_stores(capabilities, self.session))
         site = None if spec.get("serve") is None else await self._reserve_listening_address(spec["serve"])
         capabilities |= approval_notifier_for(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE_GRANT: site}

@@ -149,6 +149,9 @@ class AccountSessions:
                     if not _is_revoked_by(providers[name], name):
                         given = self.revocable.wrap(account, given)
                     item.name, item.client = name, given
+                    # A leash has no such method, and a copy on another node would escape its rules.
+                    if name == "store" and hasattr(type(given), "_session_origin"):
+                        builder.local.store_origin = given._session_origin()  # noqa: SLF001 - `kv` is above
                 except EncodeError as error:
                     raise LocalError(
                         f"{type(providers[name]).__name__} provides an invalid capability {name!r}: {error}; "

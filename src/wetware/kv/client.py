@@ -18,6 +18,7 @@ from wetware.base.keyword_arguments import to_seconds
 from wetware.capnp.client import hook_of, release, resolved
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
+from wetware.kv.granted_stores import record_narrowing, record_origin
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -66,6 +67,7 @@ def store_of(session: Session) -> Store:
     """Return the key-value store of a session. Raises `LocalError` if it was not granted."""
     for extra in session.extra:
         if extra.name == "store":
+            record_origin(extra.client, session)
             return Store(extra.client, scope=("", False))
     check_node_provides(session, "store")
     raise LocalError(
@@ -419,7 +421,9 @@ class Store:
         Keys are read and written through the new handle without that prefix.
         """
         scope = self.scope and (self.scope[0] + prefix, self.scope[1] or read_only)
-        return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store, scope=scope)
+        narrowed = self.capability.narrow(prefix=prefix, read_only=read_only).store
+        record_narrowing(self.capability, narrowed, prefix, read_only=read_only)
+        return Store(narrowed, scope=scope)
 
 
 def item_from_message(found: ItemMessage) -> Item:

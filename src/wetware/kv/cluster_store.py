@@ -175,6 +175,7 @@ class ClusterStore:
             awaited_seeds=awaited_seeds,
         )
         self.service.home = f"{peers.me}/{start:x}"
+        self.service.is_member = lambda peer: any(str(each.beat.peer) == peer for each in records())
         self.service.operations = Operations(self, self._neighbours)
         self.own.join(self._neighbours)
         self.blobs.start_replicating(self._neighbours)

@@ -18,6 +18,7 @@ from __future__ import annotations
 import asyncio
 import weakref
 from functools import partial
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, NoReturn, TypeVar
 
 from wetware.base.metrics import Histogram
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
     from wetware.kv.watch_call import ResumeWatch
     from wetware.raft.node.ports import OutcomeReceiver
     from wetware.raft.sessions import Answer
+    from wetware.schema.store_capnp import Store_RemakeResults_Fields
     from wetware.schema.store_capnp import Transaction as TransactionMessage
 
     Admit = Callable[[Mapping[str, bytes], Iterable[str]], None]
@@ -124,6 +126,7 @@ class StoreService(Generic[K]):
 
     Attributes:
         home: this node's peer id and boot id, recorded in its leases; empty outside a cluster.
+        is_member: returns whether a peer id is that of a node of this cluster.
         local_engine: returns the embedded engine if it can accept a write immediately, otherwise None.
         resume_watch: continues a watch, given its prefix and revision, after that engine has stopped.
         keep: makes the blobs durable that the written values refer to; see `ReferencedBlobs.reference`.
@@ -135,6 +138,7 @@ class StoreService(Generic[K]):
         self.engine = engine
         self._recover = recover
         self.home = ""
+        self.is_member: Callable[[str], bool] = lambda _: False
         self.operations: Operations | None = None
         self.write_seconds = Histogram()
         self.local_engine: Callable[[], EmbeddedEngine | None] = lambda: None
@@ -540,6 +544,20 @@ class StoreHandle(Store_Server):
         if not self._is_visible(self._prefix + prefix):
             raise RemoteError(_RESERVED_KEY_MESSAGE)
         return {"store": self.narrowed(prefix, write=not read_only)}
+
+    def _session_origin(self) -> str:
+        """Return `Session.storeOrigin`: this node, and a hash of the account, keys and rights."""
+        reach = repr((str(self.holder.account), self._prefix, sorted(self._rules)))
+        return f"{self._service.home.partition('/')[0]} {blake2b(reach.encode(), digest_size=16).hexdigest()}"
+
+    async def remake(
+        self, *, origin: str, prefix: str, read_only: bool, context: object
+    ) -> Store_RemakeResults_Fields:
+        node, _, reach = origin.partition(" ")
+        # Under another policy, the same prefix could name other keys, or allow more than was granted.
+        if reach != self._session_origin().partition(" ")[2] or not self._service.is_member(node):
+            return {}
+        return {"store": (await self.narrow(prefix=prefix, read_only=read_only, context=context))["store"]}
 
     def _authorized_admin_operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)

@@ -16,7 +16,7 @@ from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
 from wetware.spawn.calls.handles import HAS_HANDLES
-from wetware.spawn.calls.host_objects import exported_method_names
+from wetware.spawn.calls.object_server import ExportedObject
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -54,7 +54,7 @@ class TracedCalls:
         for name, given in with_network_capabilities(
             options.get("capabilities"), options.get("http"), options.get("tcp")
         ).items():
-            if exported_method_names(given) is not None:
+            if type(given) is ExportedObject:  # a subclass has further interfaces, which this would hide
                 wrapped[name] = _TracedObject(self, name, given)
             else:
                 wrapped[name] = Membrane(partial(self._start, name), done=self._end_call_span).wrap(given)

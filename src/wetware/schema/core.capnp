@@ -43,6 +43,8 @@ struct Session {
     # The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.
     release @15 :Text;
     # The node's version, such as "0.4". Empty from nodes before 0.4.
+    storeOrigin @16 :Text;
+    # Describes the extra `store` for `Store.remake`. Empty if that is leashed, and from nodes before 0.5.
   }
 
   view @3 :Cluster.View;

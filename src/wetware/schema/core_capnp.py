@@ -121,7 +121,7 @@ class Session_Extra_Pipeline(_rt.Pipeline):
     client: _rt.Pipelined[_rt.AnyClient] = _rt.pipelined(1)
 class Session_Extra_Promise(Session_Extra_Pipeline, _rt.PendingCall[Session_Extra]): __slots__ = ()
 
-class Session_Local(_rt.StructReader, size=(4, 10), id=0xbce33359b4dd6c02):
+class Session_Local(_rt.StructReader, size=(4, 11), id=0xbce33359b4dd6c02):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Session_Local_Builder"
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
@@ -139,11 +139,12 @@ class Session_Local(_rt.StructReader, size=(4, 10), id=0xbce33359b4dd6c02):
     max_limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(8, doc="""The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.""")
     has_max_limits = _rt.has("max_limits")
     release: _rt.Text = _rt.at(9, doc="""The node's version, such as "0.4". Empty from nodes before 0.4.""")
+    store_origin: _rt.Text = _rt.at(10, doc="""Describes the extra `store` for `Store.remake`. Empty if that is leashed, and from nodes before 0.5.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder):
     __slots__ = ()
     init_max_limits: _rt.InitStruct[Limits_Builder] = _rt.init("max_limits")
 
-class Session(_rt.StructReader, size=(4, 10), id=0xc65521f186b6e059):
+class Session(_rt.StructReader, size=(4, 11), id=0xc65521f186b6e059):
     """All capabilities of a guest or a client. A capability that was not granted is null."""
     __slots__ = ()
     Extra: _rt.TypeAlias = "Session_Extra"
@@ -1180,7 +1181,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Session_Local_Fields = _rt.TypedDict("Session_Local_Fields", {
         "peer": "str", "server": "int", "host": "str", "revision": "int", "core_only": "bool",
         "max_output": "int", "max_deadline": "float", "restricts_nodes": "bool",
-        "max_limits": "Limits | Limits_Fields", "release": "str",
+        "max_limits": "Limits | Limits_Fields", "release": "str", "store_origin": "str",
     }, total=False)
     Session_Fields = _rt.TypedDict("Session_Fields", {
         "local": "Session_Local_Fields", "view": "cluster_capnp.View | cluster_capnp.View_Server | None",

@@ -44,6 +44,10 @@ interface Store {
   removeMember @8 (member :UInt64) -> ();
   # Remove a member from the Raft group, unless the group would lose its quorum. Requires write access to the
   # whole store.
+
+  remake @9 (origin :Text, prefix :Text, readOnly :Bool) -> (store :Store);
+  # Like `narrow`, if this is a session's store, and `origin` is the `Session.storeOrigin` of one in the same
+  # cluster, with the same account, keys and rights. Otherwise `store` is null.
 }
 
 interface Lease {

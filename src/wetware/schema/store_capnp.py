@@ -196,6 +196,30 @@ class Store_RemoveMemberParams(_rt.StructReader, size=(1, 0), id=0xa12260ae53311
         return _rt.new_message(Store_RemoveMemberParams_Builder, fields)
 class Store_RemoveMemberParams_Builder(Store_RemoveMemberParams, _rt.StructBuilder): __slots__ = ()
 
+class Store_RemakeParams(_rt.StructReader, size=(1, 2), id=0xfe63ce14de708f3f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_RemakeParams_Builder"
+    origin: _rt.Text = _rt.at(0)
+    prefix: _rt.Text = _rt.at(1)
+    read_only: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_RemakeParams_Fields]) -> Store_RemakeParams_Builder:
+        return _rt.new_message(Store_RemakeParams_Builder, fields)
+class Store_RemakeParams_Builder(Store_RemakeParams, _rt.StructBuilder): __slots__ = ()
+
+class Store_RemakeResults(_rt.StructReader, size=(0, 1), id=0xf60fd006753d090f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_RemakeResults_Builder"
+    store: _rt.Interface[Store, Store_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_RemakeResults_Fields]) -> Store_RemakeResults_Builder:
+        return _rt.new_message(Store_RemakeResults_Builder, fields)
+class Store_RemakeResults_Builder(Store_RemakeResults, _rt.StructBuilder): __slots__ = ()
+class Store_RemakeResults_Pipeline(_rt.Pipeline):
+    __slots__ = ()
+    store: _rt.Pipelined[Store] = _rt.pipelined(0)
+class Store_RemakeResults_Promise(Store_RemakeResults_Pipeline, _rt.PendingCall[Store_RemakeResults]): __slots__ = ()
+
 class Store(_rt.Client, id=0xda182c6dd6978577):
     __slots__ = ()
     GetParams: _rt.TypeAlias = "Store_GetParams"
@@ -216,6 +240,8 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     StatusResults: _rt.TypeAlias = "Store_StatusResults"
     RemoveMemberParams: _rt.TypeAlias = "Store_RemoveMemberParams"
     RemoveMemberResults: _rt.TypeAlias = "_rt.Empty"
+    RemakeParams: _rt.TypeAlias = "Store_RemakeParams"
+    RemakeResults: _rt.TypeAlias = "Store_RemakeResults"
     Server: _rt.TypeAlias = "Store_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Store_GetParams_Fields]) -> Store_GetResults_Promise:
@@ -270,6 +296,12 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
         whole store.
         """
         ...
+    @_rt.method(9)
+    def remake(self, **params: _rt.Unpack[Store_RemakeParams_Fields]) -> Store_RemakeResults_Promise:
+        """Like `narrow`, if this is a session's store, and `origin` is the `Session.storeOrigin` of one in the same
+        cluster, with the same account, keys and rights. Otherwise `store` is null.
+        """
+        ...
 class Store_Server(_rt.Server, client=Store):
     __slots__ = ()
     @_rt.abstractmethod
@@ -308,6 +340,10 @@ class Store_Server(_rt.Server, client=Store):
     async def remove_member(
         self, *, member: int, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def remake(
+        self, *, origin: str, prefix: str, read_only: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[Store_RemakeResults, Store_RemakeResults_Fields]: ...
 
 class Lease(_rt.Client, id=0xbf0662d0547fb718):
     __slots__ = ()
@@ -847,6 +883,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Store_RemoveMemberParams_Fields = _rt.TypedDict("Store_RemoveMemberParams_Fields", {
         "member": "int",
+    }, total=False)
+    Store_RemakeParams_Fields = _rt.TypedDict("Store_RemakeParams_Fields", {
+        "origin": "str | None", "prefix": "str | None", "read_only": "bool",
+    }, total=False)
+    Store_RemakeResults_Fields = _rt.TypedDict("Store_RemakeResults_Fields", {
+        "store": "Store | Store_Server | None",
     }, total=False)
     Item_Fields = _rt.TypedDict("Item_Fields", {
         "key": "str", "value": "_rt.Bytes", "version": "int", "created": "int", "lease": "int",

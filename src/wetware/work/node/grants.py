@@ -6,12 +6,17 @@ account's session on that node, so it never exceeds what the node's policy grant
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
+from wetware.capnp.client import hook_of
+from wetware.capnp.rpc.membrane import Membrane, methods, only
 from wetware.errors import LocalError
 from wetware.sandbox.replies import served_account
+from wetware.schema.store_capnp import Lease
+from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.client import blobs_of
 from wetware.spawn.calls.host_objects import exported
+from wetware.spawn.calls.object_server import ExportedObject
 from wetware.work.access import VersionedStore, require_version
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.functions import Functions
@@ -23,7 +28,9 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.base.versions import Version
+    from wetware.capnp.hooks import Context
     from wetware.capnp.runtime import Server
+    from wetware.capnp.wire.message import MessageReader
     from wetware.kv.client import Store
     from wetware.services.blobs.client import Blobs
     from wetware.work.node.job_waits import JobWaits
@@ -32,6 +39,9 @@ if TYPE_CHECKING:
 __all__ = ["capability_for_grant"]
 
 T = TypeVar("T")
+
+_DATA_METHODS: Final = methods(StoreClient, "get", "list", "commit", "watch", "lease", "narrow")
+"""The methods of the store's schema that work may call. The others administer its members."""
 
 
 class _SessionAccess:
@@ -103,6 +113,28 @@ class _AwaitedFunctions(FunctionsObject):
             return await super().wait(name)
 
 
+async def _forward_to_store(server: _GrantedStore, params: MessageReader, context: Context) -> None:
+    context.tail_call(server.store, context.interface_id, context.method_id, params)
+
+
+class _GrantedStore(ExportedObject):
+    """A store with two interfaces: the methods of `StoreObject`, and the schema's for `host.store`."""
+
+    __slots__ = ("store",)
+
+    METHODS: ClassVar = {
+        **ExportedObject.METHODS,
+        **dict.fromkeys(_DATA_METHODS, ("store", _forward_to_store)),
+    }
+
+    def __init__(self, store: Store) -> None:
+        super().__init__(dict(exported(StoreObject(store)).functions), ())
+        hook = hook_of(store.capability)
+        assert hook is not None, "`narrowed` has returned it"
+        # A membrane, because `narrow` returns a handle that has the other methods too.
+        self.store = Membrane(only(_DATA_METHODS | methods(Lease, "end"))).wrap_hook(hook)
+
+
 def capability_for_grant(node: AccountSession, grant: Any, waits: JobWaits | None = None) -> Server:
     """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
     match grant:
@@ -117,5 +149,5 @@ def capability_for_grant(node: AccountSession, grant: Any, waits: JobWaits | Non
         case {"kind": "functions"}:
             return Functions(_SessionAccess(node)).capability
         case {"kind": "store", "prefix": str(prefix), "read_only": bool(read_only)}:
-            return exported(StoreObject(node.store.narrowed(prefix, read_only=read_only)))
+            return _GrantedStore(node.store.narrowed(prefix, read_only=read_only))
     raise LocalError(f"this version of wetware does not know the capability {str(grant)[:100]}")

@@ -1,0 +1,72 @@
+"""Replaces a store that a client grants to a program by the same store of the program's own node.
+
+The original belongs to the node that the client is connected to, and its calls would travel through both.
+
+Invariants:
+
+1. Only a session's own store, and what `Store.narrowed` derives from it, is replaced. A leash or any other
+   proxy has another hook, which is not known here.
+2. The replacement is narrowed from the store of the session that spawns. So a false origin gains nothing.
+3. The program's node decides whether the two are the same (`StoreHandle.remake`). If not, the grant stays.
+
+Tests: `tests/kv/test_granted_stores.py`.
+"""
+
+from __future__ import annotations
+
+import weakref
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from wetware.capnp.client import Client, hook_of
+from wetware.schema.store_capnp import Store as StoreClient
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from wetware.capnp.hooks import Hook
+    from wetware.capnp.runtime import Server
+    from wetware.schema.core_capnp import Session
+
+__all__ = ["record_narrowing", "record_origin", "remade_stores"]
+
+
+class _Derivation(NamedTuple):
+    """How a store was derived from that of a session, whose `storeOrigin` is `origin`."""
+
+    origin: str
+    prefix: str = ""
+    read_only: bool = False
+
+
+# By hook, because runs and sandboxes take the capability out of a `Store` long before they spawn.
+_derivations: Final[weakref.WeakKeyDictionary[Hook, _Derivation]] = weakref.WeakKeyDictionary()
+
+
+def record_origin(store: Client, session: Session) -> None:
+    """Record that a capability is the store of a session."""
+    if (origin := session.local.store_origin) and (hook := hook_of(store)) is not None:
+        _derivations[hook] = _Derivation(origin)
+
+
+def record_narrowing(store: Client, narrowed: Client, prefix: str, *, read_only: bool) -> None:
+    """Record that `narrowed` is a part of `store`."""
+    if (outer := _derivation_of(store)) is not None and (hook := hook_of(narrowed)) is not None:
+        _derivations[hook] = _Derivation(outer.origin, outer.prefix + prefix, outer.read_only or read_only)
+
+
+def _derivation_of(held: Client | Server) -> _Derivation | None:
+    hook = hook_of(held) if isinstance(held, Client) else None
+    return _derivations.get(hook) if hook is not None and hook in _derivations else None
+
+
+async def remade_stores(capabilities: Mapping[str, Client | Server], session: Session) -> dict[str, Client]:
+    """Return a replacement for each store among `capabilities` that the node of `session` can remake."""
+    remade: dict[str, Client] = {}
+    for name, held in capabilities.items():
+        # The node has no origin if it is older, or if its policy has leashed the store or grants none.
+        if (derivation := _derivation_of(held)) is not None and session.local.store_origin:
+            own = StoreClient(hook_of(next(each.client for each in session.extra if each.name == "store")))
+            origin, prefix, read_only = derivation
+            if store := (await own.remake(origin=origin, prefix=prefix, read_only=read_only)).store:
+                remade[name] = store
+    return remade
