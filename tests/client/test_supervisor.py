@@ -40,6 +40,42 @@ async def test_killed_child_is_restarted_without_restarting_its_sibling(node):
     assert node.ps() == []
 
 
+@pytest.mark.parametrize("is_nested", [False, True])
+async def test_ready_awaits_the_replacement_of_a_child_that_has_just_been_killed(node, is_nested):
+    inner = Supervisor([sleeper(node, "a")])
+
+    async def start_inner():
+        return inner
+
+    async with Supervisor([Child("inner", start_inner)]) if is_nested else inner as supervisor:
+        await supervisor.ready()
+        dead = inner.running["a"]
+        dead.kill()
+        await supervisor.ready()
+        assert inner.running["a"] is not dead
+        assert inner.running["a"].entry.live
+
+
+async def test_ready_awaits_the_replacement_of_a_supervisor_that_gives_up(node):
+    async def start_inner():
+        return Supervisor([sleeper(node, "a")], intensity=0)
+
+    async with Supervisor([Child("inner", start_inner)]) as supervisor:
+        await supervisor.ready()
+        supervisor.running["inner"].running["a"].kill()
+        await supervisor.ready()
+        assert supervisor.restarts == {"inner": 1}
+        assert supervisor.running["inner"].running["a"].entry.live
+
+
+async def test_ready_returns_if_the_dead_child_is_not_restarted(node):
+    async with Supervisor([sleeper(node, "a", restart="temporary"), sleeper(node, "b")]) as supervisor:
+        await supervisor.ready()
+        supervisor.running["a"].kill()
+        await supervisor.ready()
+        assert list(supervisor.running) == ["b"]
+
+
 async def test_rest_for_one_strategy_restarts_the_failed_child_and_all_later_children(node):
     children = [sleeper(node, name) for name in "abc"]
     async with Supervisor(children, strategy="rest-for-one") as supervisor:

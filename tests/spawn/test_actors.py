@@ -444,3 +444,53 @@ async def test_client_copies_the_last_output_before_it_disconnects(cluster, caps
         await detached.shout(1)
     assert capsys.readouterr().out == shouted(5000)
     await until(lambda: sum(len(node.ps()) for node in cluster.nodes) == 1)
+
+
+class Overseer:
+    async def crash_and_call(self):
+        async with connect() as host:
+            return await crash_and_call(host)
+
+
+async def crash_and_call(spawner):
+    async with Supervisor([Child("room", lambda: spawner.actor(Room))]) as supervisor:
+        await supervisor.ready()
+        with contextlib.suppress(BrokenError):
+            await supervisor.running["room"].exit(1)
+        await supervisor.ready()
+        return await supervisor.running["room"].kill(), supervisor.restarts["room"]
+
+
+async def test_ready_awaits_the_replacement_of_an_actor_whose_caller_has_seen_it_crash(node, cluster):
+    for spawner in node, (await cluster.login("ada")).node:
+        assert await crash_and_call(spawner) == ("only a method", 1)
+    async with await node.actor(Overseer, executor=True) as overseer:
+        assert await overseer.crash_and_call() == ("only a method", 1)
+
+
+class Topic:
+    def __init__(self, further=None):
+        self._further = further
+        self._listeners = set()
+
+    async def toggle(self, listener):
+        if self._further:
+            return await self._further.toggle(listener)
+        self._listeners ^= {listener}
+        return len(self._listeners)
+
+    async def publish(self):
+        return [await each.kill() for each in list(self._listeners) if each in self._listeners]
+
+
+async def test_set_finds_a_handle_of_another_node_during_and_after_its_handoff(tmp_path):
+    async with tenant_cluster(tmp_path, 3, ada='grant = "all"') as cluster:
+        anna, bert, cleo = [(await cluster.login("ada", number)).node for number in range(3)]
+        topic, listener = await anna.actor(Topic), await bert.actor(Room)
+        forwarder = await cleo.actor(Topic, topic)
+        for route, handle in (topic, listener), (forwarder, listener), (topic, leash(listener)):
+            assert [await route.toggle(handle) for _ in range(3)] == [1, 0, 1]
+            assert await topic.publish() == ["only a method"]  # this waits for the handoff
+            assert await route.toggle(handle) == 0
+        handles = listener, leash(listener), leash(listener)
+        assert [await topic.toggle(each) for each in handles] == [1, 2, 3]

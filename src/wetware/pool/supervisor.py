@@ -42,8 +42,10 @@ from wetware.pool.core.supervision import (
 )
 from wetware.pool.tree_reports import reporting
 from wetware.process.reasons import Exited
+from wetware.schema.process_capnp import State
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.lineage import starting_child
+from wetware.spawn.process import ProcessHandle
 from wetware.spawn.spec import as_process
 
 if TYPE_CHECKING:
@@ -58,6 +60,7 @@ __all__ = ["Backoff", "Child", "GaveUpError", "Supervisor"]
 log: Final = logging.getLogger("wetware.services")
 
 _MAX_NAMES_IN_REPR: Final = 8
+_RECHECK_SECONDS: Final = 1.0
 
 
 class GaveUpError(BrokenError):
@@ -156,20 +159,35 @@ class Supervisor:
     async def ready(self) -> None:
         """Wait until every child, including those of nested supervisors, is running or has finished.
 
+        Each child is checked, so a caller that has just seen one crash waits for its replacement.
+
         Raises:
             GaveUpError: the restart limit was exceeded.
             Exception: an unexpected error from a child's start function, which indicates a bug rather than a
                 failure to reach a node or run a program. The start is still retried.
         """
-        while not (self._complete or self._outcome):
-            if self._unexpected_error is not None:
-                raise self._unexpected_error
-            await self._changed.wait()
-        if self._outcome is not None:
-            await self.wait()
-        for child in list(self.running.values()):
-            if isinstance(child, Supervisor):
-                await child.ready()
+        while self._outcome is None:
+            changed = self._changed
+            if not self._complete:
+                if self._unexpected_error is not None:
+                    raise self._unexpected_error
+                await changed.wait()
+            elif await self._children_are_alive():
+                return
+            else:
+                # Not only for a change: a node that has missed the check may still respond, with its child.
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(changed.wait(), _RECHECK_SECONDS)
+        await self.wait()
+
+    async def _children_are_alive(self) -> bool:
+        """Check the running children, whose exits may not have been reported yet."""
+        checked = dict(self.running)
+        for child in checked.values():
+            if not await _is_alive(as_process(child)):
+                return False
+        # One may have ended, and even have been replaced, while a later one was checked.
+        return self._complete and all(self.running.get(name) is child for name, child in checked.items())
 
     async def monitor(self) -> ExitReason:
         """Wait like `wait`, and return an exit reason.
@@ -352,6 +370,25 @@ class _ChildRun:
         except WetwareError as error:
             log.warning("failed to stop %s: %s", self._child.name, error)
             watching.cancel()
+
+
+async def _is_alive(process: object) -> bool:
+    """Return False if a child is ending, has ended or is unreachable. Wait until a supervisor is ready."""
+    try:
+        if isinstance(process, Supervisor):
+            await process.ready()
+            return process._outcome is None  # noqa: SLF001 - of this file
+        if isinstance(process, ProcessHandle):
+            reply = await process._ask(process.client.info())  # noqa: SLF001 - it has the node's timeout
+            return reply.info.state not in (State.ENDING, State.EXITED)
+    except BrokenError:  # also if a supervisor has given up, which its parent restarts
+        return False
+    except WetwareError:
+        if isinstance(process, Supervisor):
+            raise
+        return True  # a leash hides its state, or its node is busy
+    # Not `isinstance`: guests lack the local `Process`. A child of any other class has no state to check.
+    return getattr(getattr(process, "entry", None), "live", True) is not False
 
 
 def _fire_and_forget(answer: Any) -> None:
