@@ -253,7 +253,7 @@ def probes(bob, ada):
         add(
             "Store.remake",
             lambda r: not r.store,
-            lambda s=store: s.remake(origin=ada.session.local.store_origin),
+            lambda s=store: s.remake(origin=ada.store_origin),
         )
         add("Store.commit", BLIND, lambda s=store, k=keys: s.commit(transaction={"deletes": k}))
         naming = {"puts": [{"key": "k"}], "blobs": [ada.item]}
@@ -340,6 +340,7 @@ async def create_objects(cluster, ada, tmp_path):
     far = await (await cluster.login("ada", 1)).node.spawn(SLEEPER, args=[MARK], detached=True)
     return SimpleNamespace(
         id=ada.id,
+        store_origin=ada.session.local.store_origin,
         held=await node.sandboxes.capability.hold(name=MARK),
         sandbox=(await node.sandboxes.list())[0].id,
         pid=live.pid,

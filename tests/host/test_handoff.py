@@ -229,6 +229,7 @@ async def test_process_and_session_capabilities_are_never_handed_off_and_break_w
 def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_handoff():
     import wetware.kv.server  # noqa: F401 - has the leases
     from wetware.host.exports import ExportServer
+    from wetware.work.node.grants import _GrantedStore  # an exported object
 
     def descendants(kind):
         return [kind, *(found for child in kind.__subclasses__() for found in descendants(child))]
@@ -240,7 +241,8 @@ def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_hando
         if kind.__module__.startswith("wetware.") and not kind.__module__.startswith(generic)
         if _class_allows_handoff(kind)
     }
-    assert allowed == {kind.__module__ for kind in (type(exported(print)), type(new_channel()), ExportServer)}
+    kinds = type(exported(print)), _GrantedStore, type(new_channel()), ExportServer
+    assert allowed == {kind.__module__ for kind in kinds}
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ Invariants:
    because neither hash may change.
 3. An identity is never sent or received, and a membrane's wrapper shares none with what it wraps.
 
-Tests: `tests/capnp/test_identity.py`.
+Tests: `tests/capnp/test_client_identity.py`.
 """
 
 from __future__ import annotations

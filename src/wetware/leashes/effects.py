@@ -119,7 +119,7 @@ EFFECTS: Final = {
     "store:Member": (
         "copy store raft join alive named keep forget backups compare report remove withdraw dial"
     ),
-    "store:Store": "get list=watch>get commit lease recover status removeMember narrow*",
+    "store:Store": "get list=watch>get commit lease recover status removeMember narrow* remake*",
     "tcp:Connection,ByteSource": "pull write end",
     "tcp:Dialer": "connect narrowed*",
     "tcp:Revoker": "revoke",
