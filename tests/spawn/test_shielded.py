@@ -1,6 +1,7 @@
 """`shielded` lets a call that has started run to its end, whatever becomes of its caller."""
 
 import asyncio
+import contextlib
 from functools import partial, wraps
 
 import pytest
@@ -71,6 +72,13 @@ class SafeBank(Bank):
 class Branch(SafeBank):
     async def added(self):
         await self._transfer()
+
+
+class Spinner(SafeBank):
+    async def spin(self):
+        await self._transfer()
+        while True:
+            pass
 
 
 class Override(Bank):
@@ -225,6 +233,15 @@ async def test_actor_finishes_a_shielded_method_unless_it_is_killed(node):
         process_of(bank).kill()
         with pytest.raises(BrokenError, match="killed"):
             await call
+
+
+@in_guests
+async def test_limit_ends_a_shielded_method_whose_caller_has_left(node):
+    async with await node.actor(Spinner, limits={"cpu": "2s"}) as bank:
+        await give_up(bank.spin(), bank.seen)
+        with contextlib.suppress(BrokenError):  # the reply may never leave
+            await bank.approve()
+        assert "cpu" in str(await process_of(bank).monitor()).lower()
 
 
 @in_guests
