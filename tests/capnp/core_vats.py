@@ -4,7 +4,6 @@ from collections import deque
 
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.call_queue import ShortageState
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE
 from wetware.capnp.rpc.core.connection import promise
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.peer import Peer
@@ -55,7 +54,7 @@ class SimVat:
     # the core's Host
 
     def start(self, call):
-        if call.interface_id == PROBE_INTERFACE:
+        if call.interface_id != INTERFACE:
             call.finish(None, UnimplementedError("no such interface"))
         elif not call.done:
             self.receive(call)

@@ -178,6 +178,19 @@ def test_lost_connection_fails_waiting_calls_as_not_delivered():
     assert isinstance(answers[-1].failure, DisconnectedError)
 
 
+def test_waiting_call_counts_as_open_and_is_refused_with_the_others():
+    """That is how a paused client with a backlog loses its names."""
+    chain = Chain(1, near=GUEST)
+    questions = chain.near.connection("caller").questions
+    for _ in range(GUEST.questions):
+        call(chain.targets[0])
+    assert not questions.has_open_call(INTERFACE + 1)
+    ping = chain.targets[0].send(INTERFACE + 1, 0, content())
+    assert questions.has_open_call(INTERFACE + 1)
+    questions.refuse_calls(DisconnectedError("refused"), DisconnectedError("interrupted"))
+    assert str(ping.failure) == "refused"
+
+
 def test_waiting_calls_that_nothing_awaits_are_bounded():
     chain = Chain(1, near=GUEST)
     flow = chain.near.connection("caller").flow

@@ -96,7 +96,7 @@ class NamedWorker:
     def __init__(self, client: FailoverClient, account: str, name: str, target: object) -> None:
         if not is_shared(name):
             raise LocalError(f"a worker needs a cluster-wide name, not {name!r}: use 'cluster/{name}'")
-        if not isinstance(target, Client | Server):  # a method that blocked the loop would cut the connection
+        if not isinstance(target, Client | Server):  # a method that blocked the loop would lose the entry
             target = exported(offered_capability(target), call_in="thread")
         self._client = client
         self._name = name

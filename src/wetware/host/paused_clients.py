@@ -103,10 +103,9 @@ class _PausableClient:
             if is_dialled_lease(cap) or (isinstance(end, LocalCap) and isinstance(end.server, LeasedServer)):
                 Lease(end).end()  # the client may not be its only holder
                 tables.exports.revoke(export, DisconnectedError(why).with_code(HOLDER_WAS_SILENT))
-        # Every capability store probes its providers, and drops a name if that fails. So an open probe
+        # Every capability store pings its providers, and drops a name if that fails. So an open ping
         # reveals a name on any node.
-        questions = tables.questions.entries.values()
-        if any(each.interface_id == PING_INTERFACE_ID and not each.done for each in questions):
+        if tables.questions.has_open_call(PING_INTERFACE_ID):
             tables.questions.refuse_calls(
                 DisconnectedError(f"{why}, and has lost its names: look the name up again"),
                 UnansweredError(f"{why}, and has lost its names; the call may still happen"),

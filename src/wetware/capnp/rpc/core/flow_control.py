@@ -198,6 +198,10 @@ class FlowControl:
         self.resume()
         return stuck
 
+    def waiting_calls(self) -> list[WaitingCall]:
+        """Return the entries of all queues."""
+        return [call for queue in self._queues.values() for call in queue.waiting]
+
     def send_unawaited(self) -> None:
         """Send the calls that nothing awaits, whatever the room. A sender that is closing would lose them."""
         for queue in list(self._queues.values()):
@@ -323,7 +327,7 @@ class FlowControl:
 
     def _refuse_unawaited(self) -> None:
         limit = self._connection.limits.questions
-        calls = [call for queue in self._queues.values() for call in queue.waiting if call.is_unawaited]
+        calls = [call for call in self.waiting_calls() if call.is_unawaited]
         error = OverloadedError(
             f"too many calls that nothing awaits wait for their receiver (maximum {limit}); await them",
             limit="questions",

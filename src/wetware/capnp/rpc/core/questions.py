@@ -285,6 +285,13 @@ class Questions:
         question.settle(None, UnimplementedError("the peer does not implement this message"))
         self._end(question)
 
+    def has_open_call(self, interface_id: int) -> bool:
+        """Return whether a call of this interface is in progress, or waits for room."""
+        is_sent = any(each.interface_id == interface_id and not each.done for each in self.entries.values())
+        return is_sent or any(
+            each.interface_id == interface_id for each in self._connection.flow.waiting_calls()
+        )
+
     def refuse_calls(self, refusal: WetwareError, interruption: WetwareError) -> None:
         """Fail later calls with `refusal`, and cancel the open ones, which fail with `interruption`."""
         self._refusal = refusal
