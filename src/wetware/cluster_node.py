@@ -23,7 +23,7 @@ import os
 import secrets
 import socket
 import time
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 from wetware.base.system.private_paths import keep_private
@@ -53,6 +53,7 @@ from wetware.cluster.net.tls import Tls, channel_of
 from wetware.cluster.net.view import ViewServer
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.account_sessions import AccountSessions
+from wetware.host.client_backlogs import ClientBacklogs
 from wetware.host.cluster_keys import ClusterKeys
 from wetware.host.cluster_peers import PEERING_GRANT, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
@@ -207,6 +208,7 @@ class Cluster:
         self.pubsub = PubSub(self.me)
         self._serve = (serve,) if isinstance(serve, str) and serve else tuple(serve)
         self._network: AccountNetwork[PeerId] = AccountNetwork(http, tcp, lambda: node.guests.executor.memory)
+        self._backlogs = cache(lambda: ClientBacklogs(node.guests.executor.memory))  # once the node runs
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
             PEERING_GRANT: lambda account: self._sessions.peering(account, self._relaying.links),
             PUBSUB_GRANT: self.pubsub.router,
@@ -571,6 +573,7 @@ class Cluster:
             session = self._sessions.make(account, grant, keyless_sender)
             if self.peers.is_client(account, connection):
                 allow_pauses(connection, account)  # only now, or a stranger could keep a silent connection
+                self._backlogs().include(connection.link.peer.connection)
             return session
 
         return Terminal(channel_of(connection), self.policy, make_session)

@@ -15,6 +15,7 @@ from core_vats import content
 from handoff_vats import HandoffVat, join, leftovers
 from simulation import GIVE, NOTE, Ref, Sim
 
+from wetware.capnp.rpc.core.handoff import SILENT_GIVER_TIMEOUT_SECONDS
 from wetware.capnp.wire.reader import StructReader
 
 
@@ -149,8 +150,9 @@ class HandoffSim(Sim):
             vat.dials.pop(self.random.randrange(len(vat.dials)))()
 
     def expire(self, vat):
-        if vat.timers:
-            self.random.choice(vat.timers).fire()
+        # Behind a giver that seems silent, the order is given up by design.
+        if timers := [timer for timer in vat.timers if timer.seconds != SILENT_GIVER_TIMEOUT_SECONDS]:
+            self.random.choice(timers).fire()
 
     def cut(self, vat):
         """Lose one connection, or all connections of a vat."""

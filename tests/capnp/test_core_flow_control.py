@@ -134,13 +134,56 @@ def test_connection_that_is_full_of_unread_calls_for_many_receivers_refuses_none
     assert all(answer.done and answer.failure is None for answer in [*answers, small])
 
 
+def test_modest_call_passes_receivers_that_have_filled_the_connection():
+    chain = Chain(9, near=Limits(call_bytes_out=256_000))
+    chain.deaf = chain.far[:-1]
+    for target in chain.targets[:-1]:
+        call(target, "x" * 42_000)
+    assert chain.near.connection("caller").flow.waiting == 2
+    call(chain.targets[-1], "x" * 3500)
+    assert chain.answer_all(-1) == ["x" * 3500]
+
+
+def test_cancelled_call_keeps_its_room_until_its_handler_ends():
+    chain = Chain(1, far=GUEST)
+    inbox = chain.receivers[0].inbox
+    for _ in range(20):
+        answer = call(chain.targets[0])
+        chain.settle()
+        for running in inbox:
+            running.shield()
+        answer.cancel()
+        chain.settle()
+    assert len(inbox) == GUEST.questions
+    last = call(chain.targets[0])
+    assert len(chain.answer_all(0)) == GUEST.questions + 1
+    assert last.done
+
+
+def test_calls_that_wait_for_a_promise_count_as_unread():
+    caller, callee = SimVat("a"), SimVat("b")
+    promise = callee.promise()
+    link = SimLink(caller, callee, {"b": promise}, limits=GUEST)
+    target = link.connection("a").bootstrap()
+    link.settle()
+    answers = [call(target) for _ in range(10)]
+    for _ in range(100):
+        link.connection("a").flow.tick()
+        link.settle()
+    assert not any(answer.done for answer in answers)
+
+
 def test_large_calls_that_wait_for_each_other_get_the_room_up_to_the_hard_limit():
-    chain = Chain(1, near=NODE)
+    chain = Chain(2, near=NODE)
+    _counted = [call(chain.targets[1]) for _ in range(4)]
     answers = [call(chain.targets[0], "x" * 30_000) for _ in range(6)]
     chain.settle()
-    chain.wait(2 * BYTES_STALL_SECONDS - 1)
+    for _ in range(2 * BYTES_STALL_SECONDS - 1):
+        call(chain.targets[1]).cancel()  # which frees no bytes, and so must not restart the timer
+        chain.wait(1)
     assert len(chain.receivers[0].inbox) == 3
     chain.wait(1)
+    assert "none has ended for 30 s" in str(answers[-1].failure)
     assert [type(answer.failure) for answer in answers] == [type(None)] * 4 + [OverloadedError] * 2
     assert len(chain.receivers[0].inbox) == 4
 

@@ -212,6 +212,22 @@ def test_repeated_handoff_beyond_a_limit_gives_the_same_capability_and_keeps_the
     assert world.heard() == ["first", "second"]
 
 
+@pytest.mark.parametrize(("stalled", "heard"), [(["bc", "cb"], ["second"]), (["ba"], [])])
+def test_repeated_handoff_waits_for_a_slow_giver_but_not_for_a_silent_one(stalled, heard):
+    world = World()
+    target = world.root("b", "a")
+    first = world.give("b", "c", target)
+    world.give("b", "c", target, stalled=["cb"])
+    say(first, "second")
+    for _ in range(4):
+        for timer in list(world["c"].timers):
+            timer.fire()
+        world.settle(*stalled)
+    assert world.heard() == heard
+    world.settle()
+    assert heard + world.heard() == ["second"]
+
+
 def test_capability_of_a_lost_host_is_still_recognised():
     world = World()
     target = world.root("b", "a")

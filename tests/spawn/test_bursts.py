@@ -39,7 +39,11 @@ class Peer:
         await asyncio.sleep(0.2)
         return bytes(LARGE)
 
-    async def poll(self):
+    async def poll(self, content=b""):
+        await asyncio.Event().wait()
+
+    async def items(self):
+        yield 1
         await asyncio.Event().wait()
 
     def take_counts(self):
@@ -174,6 +178,33 @@ async def test_unread_calls_never_count_but_4096_that_have_begun_do(node, monkey
             call.cancel()
         await asyncio.wait(calls)
         assert await actor.put("a", 0) == 0
+
+
+async def test_idle_stream_does_not_hide_that_the_calls_have_begun(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.01)
+    async with await node.actor(Peer) as actor:
+        stream = await actor.items()
+        await anext(stream)
+        calls = [asyncio.ensure_future(actor.poll()) for _ in range(600)]
+        calls += [asyncio.ensure_future(anext(stream))]
+        calls += [asyncio.ensure_future(actor.poll()) for _ in range(4097 - len(calls))]
+        with pytest.raises(LimitError, match=r"maximum 4096"):
+            await calls[-1]
+        for call in calls:
+            call.cancel()
+
+
+async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memory(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
+    async with await node.actor(Peer, **SMALL_MEMORY) as actor:
+        calls = [asyncio.ensure_future(actor.poll(bytes(LARGE))) for _ in range(10)]
+        for call in calls[5:]:
+            with pytest.raises(LimitError, match="this call was not sent"):
+                await call
+        assert await actor.put("a", 0) == 0
+        assert not any(call.done() for call in calls[:5])
+        for call in calls:
+            call.cancel()
 
 
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):

@@ -7,7 +7,8 @@ caps a new process's limits. A policy or a parent can require isolation (`Execut
 
 Sessions. `terminal.py` logs a client in, `account_sessions.py` builds its session, and `client_session.py`
 owns the processes that it spawns. `paused_clients.py` keeps a silent client connected, but ends its leases
-and names. `guest_sessions.py` and `guest_connection.py` give a guest its session and its RPC connection.
+and names, and `client_backlogs.py` bounds its unread replies.
+`guest_sessions.py` and `guest_connection.py` give a guest its session and its RPC connection.
 Features add capabilities through `extension.py`, and report through `Extension.metrics`.
 
 Direct calls. A Python guest passes the arguments for a granted function in one host call, without a

@@ -243,13 +243,13 @@ class Link:
         flow = self.peer.connection.flow
         stuck = flow.tick()
         if stuck and not self._has_reported_waiting:
-            self._has_reported_waiting = True
             _log.warning(
                 "%d calls have waited for %d s without progress, and keep waiting: their receiver is busy or "
                 "paused, or its running calls wait for one of them. Use timeouts, or fewer calls at once",
                 stuck,
                 REPORT_SECONDS,
             )
+        self._has_reported_waiting = stuck > 0
         if flow.waiting:
             self.on_calls_waiting()
 

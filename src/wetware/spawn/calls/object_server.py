@@ -138,7 +138,8 @@ def _behind_leashes(held: Client | Server) -> ExportedObject | None:
 
 async def _answer_probe(server: ExportedObject, _params: object, _call: object) -> Answer:
     """Answer a probe of flow control once the earlier calls have begun, which they do with a slot."""
-    async with server._semaphore:  # noqa: SLF001 - of this file
+    # Not if none waits: a stream's only slot is taken for as long as its reader waits for an item.
+    async with server._semaphore if server._waiting_calls else nullcontext():  # noqa: SLF001 - of this file
         return answered_probe()
 
 
@@ -152,7 +153,7 @@ class ExportedObject(HostObject_Server):
     """
 
     __slots__ = (
-        *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots"),
+        *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots", "_waiting_calls"),
         *("allowances", "errors", "shielded", "source", "threads"),
     )
 
@@ -174,6 +175,7 @@ class ExportedObject(HostObject_Server):
         # In an actor, the call that would wake the waiting ones could never start.
         self._semaphore = asyncio.Semaphore(sys.maxsize if IS_GUEST else MAX_CONCURRENT_CALLS)
         self._shares_slots = False
+        self._waiting_calls = 0
         self._decoded: DecodedArguments | None = None  # most objects never get a large call
         self.errors: tuple[type[Exception], ...] = ()
         self.shielded: Mapping[str, bool] = {}
@@ -337,11 +339,13 @@ class ExportedObject(HostObject_Server):
         timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_of_stall, name)
         if self.source is not None:  # a read may wait for any time, and so may the next one
             timer.cancel()
+        self._waiting_calls += 1
         try:
             # The calls that hold the semaphore may only be waiting behind a large one.
             with postponing_cancellation(call) if QUEUES else nullcontext():
                 await self._semaphore.acquire()
         finally:
+            self._waiting_calls -= 1
             timer.cancel()
 
     def _conventions(self, *, is_typed: bool, sender: Sender | None = None) -> Conventions:

@@ -4,7 +4,8 @@ Invariants:
 
 1. Each call gets exactly one `Return`, even if it is cancelled. An entry whose results hold no capabilities
    is removed with the `Return`; other entries stay for pipelined calls until the `Finish`.
-2. A `Finish` before the `Return` cancels the call, unless other calls depend on its results.
+2. A `Finish` before the `Return` cancels the call, unless other calls depend on its results. A call that
+   continues returns only at its end, or the caller's flow control would reuse room that is still taken.
 3. A call whose target is hosted by the caller is answered with a tail call, so that the results do not travel
    twice.
 4. A call beyond a limit fails with `overloaded` and leaves no entry. A cancelled call counts towards the
@@ -63,7 +64,8 @@ class AnswerEntry:
     Attributes:
         id: the question id.
         answer: the pending or settled results.
-        returned: whether its `Return` was sent.
+        returned: whether its `Return` was sent, or will carry no results.
+        confirms_cancel: whether the `Return` of a cancelled call is still to be sent.
         results_kept_here: whether the caller asked this side to keep the results for another call
             (`sendResultsTo.yourself`).
         taken: whether that other call has claimed the results.
@@ -78,6 +80,7 @@ class AnswerEntry:
     __slots__ = (
         "_connection",
         "answer",
+        "confirms_cancel",
         "content",
         "descriptors",
         "id",
@@ -95,6 +98,7 @@ class AnswerEntry:
         self.id = number
         self.answer: Answer | None = None
         self.returned = False
+        self.confirms_cancel = False
         self.results_kept_here = results_kept_here
         self.taken = False
         self.tail: Question | None = None
@@ -141,6 +145,8 @@ class AnswerEntry:
         answers.bytes_in -= self.size
         if self.returned or connection.error is not None:
             answers.surviving.pop(self, None)
+            if self.confirms_cancel and connection.error is None:
+                connection.wire.return_without_results(self.id, CANCELED, 0)
             return
         self.returned = True
         self._send_return()
@@ -354,9 +360,10 @@ class Answers:
                 self._cancel(entry)
             return
         entry.returned = True
-        connection.wire.return_without_results(
-            number, RESULTS_SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0
-        )
+        if entry.results_kept_here:
+            connection.wire.return_without_results(number, RESULTS_SENT_ELSEWHERE, 0)
+        else:
+            entry.confirms_cancel = True
         self._cancel(entry, after_delivery=after_delivery)
 
     def _cancel(self, entry: AnswerEntry, *, after_delivery: bool = False) -> None:

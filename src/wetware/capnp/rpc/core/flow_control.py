@@ -12,7 +12,8 @@ Invariants:
    read the earlier calls (`Cap.probe`). So calls that have begun, such as long polls, do not hold up a queue.
 4. If the connection itself is full, the queues take turns. The calls in progress may be waiting for one of
    the queued ones. So if nothing moves for a while, and probes show that no call is unread, the queued calls
-   leave anyway. They then meet the hard limits, and may fail with `overloaded`.
+   leave anyway. They then meet the hard limits, and may fail with `overloaded`. So that stalled receivers
+   cannot block a connection, a part of its room is reserved for queues without unread calls.
 5. A waiting call is held by its sender. If that is a peer, the call is still in progress on the peer's
    connection, whose limits bound it. Waiting calls that nothing awaits are bounded here.
 6. Small calls on a lightly used connection are not counted, and never come here (`Questions.send_call`).
@@ -25,7 +26,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, Shortage, ShortageState, WaitingCall
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, answered_probe
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, answered_probe, failed_answer
 from wetware.capnp.rpc.core.payload import DeferredContent
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.wire import CALLER
@@ -169,10 +170,11 @@ class FlowControl:
                 self._drop_if_unused(queue)
         self.resume()
 
-    def expect_room(self) -> None:
-        """Note that a call in progress was cancelled. Its room is free once the peer has confirmed that."""
+    def expect_room(self, number: int) -> None:
+        """Note that a counted call was cancelled. Its room is free once the peer has confirmed that."""
         self._for_calls.note_movement()
-        self._for_bytes.note_movement()
+        if self.sent[number].size:
+            self._for_bytes.note_movement()
 
     def resume(self) -> None:
         """Send the calls that now have room. Later, because a table may be in the middle of an update."""
@@ -236,7 +238,7 @@ class FlowControl:
         queue.wait_for(shortage)
         if shortage is not None:
             return False
-        if not self._is_window_full(queue):
+        if not self._is_window_full(queue, size):
             return True
         self._send_probe(queue)
         return False
@@ -250,11 +252,25 @@ class FlowControl:
             return self._for_transport
         if self._for_calls.holds_up(queue, is_short=len(connection.questions.entries) >= self._max_calls):
             return self._for_calls
-        # A call that is larger than the limit must not need a connection without any other call.
-        is_short = self._bytes + size > self.max_bytes and self._bytes > self.max_bytes // 8
-        return self._for_bytes if size and self._for_bytes.holds_up(queue, is_short=is_short) else None
+        if not size or self._fits_reserve(queue, size):
+            return None
+        is_short = self._exceeds(size, self.max_bytes)
+        return self._for_bytes if self._for_bytes.holds_up(queue, is_short=is_short) else None
 
-    def _is_window_full(self, queue: CallQueue) -> bool:
+    def _exceeds(self, size: int, limit: int) -> bool:
+        # A call that is larger than the limit must not need a connection without any other call.
+        return self._bytes + size > limit and self._bytes > self.max_bytes // 8
+
+    def _fits_reserve(self, queue: CallQueue, size: int) -> bool:
+        """Return whether a modest call may pass the large ones of receivers that fill the connection."""
+        return (
+            self._connection.limits.shares_bytes
+            and not queue.unread_bytes
+            and size <= self.max_bytes // 64
+            and self._bytes + size <= self.max_bytes + self.max_bytes // 16
+        )
+
+    def _is_window_full(self, queue: CallQueue, size: int) -> bool:
         """Return whether a queue's unread calls have their share, which shrinks as the connection fills."""
         limits = self._connection.limits
         if not queue.unread:
@@ -262,9 +278,10 @@ class FlowControl:
         # The reserve lets other queues send one call at a time, even after many receivers have stalled.
         free_calls = self._max_calls - self._max_calls // 8 - len(self._connection.questions.entries)
         free_bytes = max(self.max_bytes - self._bytes, 0)
-        return (limits.shares_calls and len(queue.unread) >= free_calls) or (
-            limits.shares_bytes and 3 * queue.unread_bytes > free_bytes
-        )
+        if limits.shares_calls and len(queue.unread) >= free_calls:
+            return True
+        has_large_calls = size > 0 and queue.unread_bytes > 0
+        return limits.shares_bytes and has_large_calls and 7 * (queue.unread_bytes + size) > free_bytes
 
     def _send_probe(self, queue: CallQueue) -> None:
         cap = queue.capability()
@@ -401,6 +418,19 @@ class FlowControl:
         send_to: int,
         size: int,
     ) -> Answer:
+        # Only a stalled connection gets this far. A guest would run out of memory before it refuses a call.
+        hard_limit = min(self.max_bytes * 7 // 4, self._connection.limits.call_bytes_in)
+        if size and self._for_bytes.state is ShortageState.STALLED and self._exceeds(size, hard_limit):
+            return failed_answer(
+                OverloadedError(
+                    f"this call was not sent, because calls with {self._bytes} bytes of arguments have "
+                    f"begun, and none has ended for {2 * BYTES_STALL_SECONDS} s (maximum {hard_limit}): "
+                    "make fewer large calls at once, or give a sandboxed caller or callee more memory",
+                    limit="call_bytes_out",
+                    used=self._bytes + size,
+                    allowed=hard_limit,
+                )
+            )
         questions = self._connection.questions
         answer = questions.write_call(cap.address(), interface_id, method_id, content, hints, send_to)
         if isinstance(answer, Question) and not answer.done:

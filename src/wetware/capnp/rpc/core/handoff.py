@@ -21,7 +21,8 @@ Invariants:
 5. The tokens of one capability to one recipient begin with the same *route*. While the recipient holds what
    the first one gave it, it delivers that again, so that the handles are equal at once. A giver can therefore
    name only what it has passed on that connection itself. The handoff still runs, for rule 3. If it fails,
-   calls wait for a round trip through the vine, and so for the giver, as they would in rule 2.
+   calls wait for a round trip through the vine. They stop waiting if the giver is silent, or one paused
+   client would hold up everything in this vat that uses the capability. Its unsent calls may then come later.
 6. The recipient keeps the first vine. Otherwise a giver that only forwards would forget the route.
 7. A repetition waits for the gates of its giver's import. That cannot become a cycle, because an import that
    already has a route takes no further one from a vat that can have gates.
@@ -33,6 +34,7 @@ from __future__ import annotations
 
 import itertools
 import weakref
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
@@ -70,6 +72,8 @@ _UNUSED_INTERFACE_ID: Final = 0
 """No schema has this id, so every object answers a call of it with `unimplemented`."""
 ACCEPT_TIMEOUT_SECONDS: Final = 10.0
 """How long a recipient queues calls before it falls back to the vine."""
+SILENT_GIVER_TIMEOUT_SECONDS: Final = 5.0
+"""How long the calls behind a failed repeated handoff wait for a giver that answers nothing."""
 LOST_GIVER_TIMEOUT_SECONDS: Final = 1.0
 """How long a recipient keeps queueing calls after the giver has disconnected.
 
@@ -445,11 +449,23 @@ class _IncomingHandoff:
             self._resolve(cap, vine)
         elif cap is vine:
             # Without an embargo, only a reply shows that the giver's earlier calls have arrived.
-            vine.send(_UNUSED_INTERFACE_ID, 0, MessageBuilder()).listen(lambda _: self._open_gate())
+            round_trip = vine.send(_UNUSED_INTERFACE_ID, 0, MessageBuilder())
+            self._watch_giver(round_trip, None)
+            round_trip.listen(lambda _: self._open_gate())
         else:
             if isinstance(self._earlier, ImportCap) and cap is not self._earlier:
                 self._giver.arrived.pop(self._route, None)  # the host has revoked the earlier one
             self._open_gate()
+
+    def _watch_giver(self, round_trip: Answer, ping: Answer | None) -> None:
+        """Give up the round trip unless the giver has answered `ping`, which no backlog of calls delays."""
+        if ping is not None and not ping.done:
+            ping.cancel()
+            round_trip.cancel()
+            return
+        questions = self._giver.connection.questions
+        again = partial(self._watch_giver, round_trip, questions.send_bootstrap())
+        self._timer = self._giver.network.call_later(SILENT_GIVER_TIMEOUT_SECONDS, again)
 
     def _resolve(self, cap: Cap, vine: ImportCap) -> None:
         """End a first handoff."""

@@ -13,8 +13,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from wetware.capnp.rpc.core.capability import Answer, BrokenCap, Cap, Path, capability_at, cycle_error
+from wetware.capnp.rpc.core.capability import (
+    PROBE_INTERFACE,
+    Answer,
+    BrokenCap,
+    Cap,
+    Path,
+    capability_at,
+    cycle_error,
+)
 from wetware.capnp.rpc.exceptions import CallCancelledError, FailedError
+from wetware.capnp.wire.message import MessageBuilder
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -97,6 +106,11 @@ class PromiseCap(PromiseBase):
         self._queue.append((interface_id, method_id, content, hints, answer))
         return answer
 
+    def probe(self) -> Answer:
+        if self.target is not None:
+            return self.resolved().probe()
+        return self.send(PROBE_INTERFACE, 0, MessageBuilder())  # the queued calls are unread
+
     def resolve(self, target: Cap) -> None:
         """Resolve to `target`; no effect on a resolved promise."""
         if self.resolving:
@@ -142,7 +156,8 @@ class PromiseCap(PromiseBase):
     def _forward_queue(self, target: Cap) -> None:
         queue, self._queue = self._queue, []
         for interface_id, method_id, content, hints, answer in queue:
-            answer.link(target.send(interface_id, method_id, content, hints))
+            is_probe = interface_id == PROBE_INTERFACE
+            answer.link(target.probe() if is_probe else target.send(interface_id, method_id, content, hints))
 
 
 class QueuedAnswer(Answer):

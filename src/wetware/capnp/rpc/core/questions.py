@@ -176,7 +176,7 @@ class Questions:
         if question.returned:
             self._end(question)
         elif question.id in self._connection.flow.sent:
-            self._connection.flow.expect_room()
+            self._connection.flow.expect_room(question.id)
 
     def finish_tail_call(self, question: Question) -> None:
         """Send the `Finish` for a tail call, because the peer has finished its original call.

@@ -123,6 +123,8 @@ class ImportCap(Cap):
         )
 
     def probe(self) -> Answer:
+        if self.gates is not None:
+            return self.gates[-1].probe()
         return self._host_connection.flow.probe(self) if self.target is None else self.resolved().probe()
 
     def address(self) -> Target:
