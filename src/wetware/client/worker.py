@@ -6,6 +6,8 @@ Invariants:
 2. If its node is lost or begins to stop, the worker moves its entry to another node. The old connection stays
    open for the calls in progress.
 3. A worker that stops finishes its calls. It refuses new ones with a code that says that they have not run.
+4. A worker renews its entry every second, except while abandoned calls have left it no thread. Its node then
+   sends calls to other workers, as it does if this one freezes.
 
 Tests: `tests/work/test_provided_workers.py`.
 """
@@ -25,10 +27,12 @@ from wetware.base.versions import OutdatedNodesError, Version
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import Server
+from wetware.client.worker_threads import WatchedThreads
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import version_of
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
 from wetware.services.capstore.core.table import MAX_NAME_BYTES
+from wetware.services.capstore.liveness import is_lost
 from wetware.services.capstore.shared_names import (
     LOOKUP_TO_CALL_SECONDS,
     WORKER_INFIX,
@@ -37,6 +41,7 @@ from wetware.services.capstore.shared_names import (
     worker_prefix,
 )
 from wetware.spawn.calls.host_objects import exported
+from wetware.spawn.calls.object_server import ExportedObject
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:
@@ -98,6 +103,10 @@ class NamedWorker:
             raise LocalError(f"a worker needs a cluster-wide name, not {name!r}: use 'cluster/{name}'")
         if not isinstance(target, Client | Server):  # a method that blocked the loop would cut the connection
             target = exported(offered_capability(target), call_in="thread")
+        self._threads: WatchedThreads | None = None
+        if isinstance(target, ExportedObject) and target.threads is not None:
+            target.threads = self._threads = WatchedThreads(target.threads)
+        self._is_blocked = False
         self._client = client
         self._name = name
         self._entry = worker_prefix(name, account) + secrets.token_hex(4)
@@ -149,9 +158,24 @@ class NamedWorker:
                 logged = str(error)
             await asyncio.sleep(CHECK_INTERVAL_SECONDS)
 
+    def _check_threads(self) -> None:
+        """Note whether abandoned calls have left the worker no thread, and log that once."""
+        count = 0 if self._threads is None else self._threads.blocking_calls
+        if count and not self._is_blocked:
+            _log.warning(
+                "the worker of %r has no free thread, because %d calls that their callers have abandoned are "
+                "still running: other workers get its calls; give its methods timeouts, or restart it",
+                self._name,
+                count,
+            )
+        self._is_blocked = bool(count)
+
     async def _register(self) -> None:
         """Keep the entry on its node, or else set it on the first node that accepts it."""
+        self._check_threads()
         if self._home is not None:
+            if self._is_blocked and not is_lost(self._home.cap_store.capability):
+                return
             with contextlib.suppress(WetwareError):
                 await self._home.cap_store.compare_and_set(self._entry, self._capability)
                 return

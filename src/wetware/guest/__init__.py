@@ -1,9 +1,9 @@
 """The SDK that runs inside a guest: `from wetware.guest import connect, granted`.
 
 `session.py` is the SDK's entry point, with `process.py` and `cluster.py` for children, `job.py` for jobs, and
-`functions.py` for durable functions. `loop.py` is the event loop, and `link.py` the RPC connection, whose
-first call is `Terminal.login`. `host_objects.py` calls granted functions, if possible through
-`direct_calls.py`. `actor_program.py` is the main function of an actor.
+`functions.py` and `call_retries.py` for durable functions. `loop.py` is the event loop, and `link.py` the RPC
+connection, whose first call is `Terminal.login`. `host_objects.py` calls granted functions, if possible
+through `direct_calls.py`. `actor_program.py` is the main function of an actor.
 
 The other files make the interpreter behave as users expect:
 
@@ -14,7 +14,8 @@ The other files make the interpreter behave as users expect:
 - `pip_command.py` is `pip`. It runs the shell package's pip, with the host's installer in place of the index
   (`real_pip.py`), and has a built-in pip as the fallback. After a command or a line with pip, `step_parts.py`
   pauses the snippet if the host must link new native modules.
-- `threads.py`, `background_work.py` and `snapshot_resources.py` let a session be saved and resumed.
+- `threads.py`, `background_work.py`, `snapshot_resources.py` and `http_connections.py` let a session be saved
+  and resumed.
 - `runner/` is the interpreter's main program, with the patches of standard modules and packages.
 - `notebook/` has magics, `processes/` subprocesses and the `python` command, `multiprocess/` and `pools.py`
   process pools, `curl/` the command `curl`, and `serving/` the ASGI server.

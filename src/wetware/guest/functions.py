@@ -11,9 +11,10 @@ return a report of what the function waits for. If it can be suspended, the host
 the process. Invariants:
 
 1. A turn ends when the function waits only for answers, or for timers more than `MIN_SUSPEND_SECONDS` away.
+   During a `checkpoint`, any timer will do.
 2. Other waits would not survive the end of the process: calls in progress, connections, files in granted
    directories, `connect` blocks, and threads. Then the snippet returns after `patience` seconds with the
-   waiting lines, and the function keeps running between snippets.
+   waiting lines, and the function keeps running between snippets. An idle HTTP connection does survive.
 3. The event loop's clock advances while the session is saved.
 4. A snippet cannot return during `time.sleep`, so that call first reports its line to the host.
 5. A saved session includes its interpreter, and later hosts resume it. So the interface for the host (names,
@@ -28,13 +29,16 @@ import functools
 import gc
 import inspect
 import linecache
+import math
+import selectors
 import sys
 import threading
 import time
 from collections.abc import Coroutine
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, cast
 
+from wetware.base.guest_protocol.function_protocol import CHECKPOINT_OUTCOME, KEEPS_RETRY_KEYS
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
@@ -43,6 +47,9 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import to_sendable
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
+from wetware.guest.call_retries import RetryingObject, RetryPolicy
+from wetware.guest.host_objects import GrantedObject
+from wetware.guest.http_connections import describe_idle_connection
 from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
@@ -56,10 +63,14 @@ if TYPE_CHECKING:
     from wetware.guest.loop import GuestLoop
 
 __all__ = ["Approval", "Reply", "approve", "ask", "begin", "expect", "go_on", "result", "sleep"]
-__all__ += ["continue_as_new"]
+__all__ += ["checkpoint", "continue_as_new", "retrying"]
 
 MIN_SUSPEND_SECONDS: Final = 1.0
 """The shortest wait for which a function is suspended."""
+CHECKPOINT_TIMEOUT_SECONDS: Final = 30.0
+"""How long a checkpoint waits for the calls, requests and threads of other tasks."""
+MAX_BACKOFF_SECONDS: Final = 300.0
+"""The default for the longest delay between two attempts of a call."""
 MAX_REPORTED_LINES: Final = 8
 """The maximum number of source lines in a report."""
 MAX_PENDING_ANSWERS: Final = 50
@@ -67,6 +78,8 @@ MAX_PENDING_ANSWERS: Final = 50
 SLEEP_MARKER: Final = "\0place "
 """The prefix of the line on stderr that reports where the function is sleeping."""
 _RUNTIME_MODULES: Final = ("wetware.", "asyncio.")
+
+_Granted = TypeVar("_Granted")
 
 
 class _ExternalWait(NamedTuple):
@@ -101,6 +114,7 @@ class _DurableFunctionState:
         self.name = name
         self.task: asyncio.Task[Any]
         self.successor: list[object] | None = None  # its arguments
+        self.keeps_retry_keys = True  # whether the current node does
         self._loop = loop
         self._waits: dict[str, _ExternalWait] = {}
         self._count = 0
@@ -114,6 +128,8 @@ class _DurableFunctionState:
         self._saved_underscore: list[Any] = []
         self._files: set[str] = set()
         self._shown: list[dict[str, str | bytes]] = []
+        self._checkpoints: dict[asyncio.Future[None], float] = {}  # the pending ones, with their deadlines
+        self._resumptions = snapshot_resources.RESUMPTIONS[0]
 
     # --- called by the function
     def wait(self, to: str, what: str, *, approval: bool = False) -> tuple[str, asyncio.Future[Any]]:
@@ -135,6 +151,21 @@ class _DurableFunctionState:
         self._waits[number].answer.add_done_callback(lambda _: self._waits.pop(number, None))
         return number, self._waits[number].answer
 
+    def request_checkpoint(self) -> asyncio.Future[None]:
+        """Return a future that is done once the function was saved, or has the reason why it was not."""
+        saved: asyncio.Future[None] = self._loop.create_future()
+        self._checkpoints[saved] = self._loop.time() + CHECKPOINT_TIMEOUT_SECONDS
+        saved.add_done_callback(lambda _: self._checkpoints.pop(saved, None))
+        return saved
+
+    def check_node_keeps_retry_keys(self) -> None:
+        """Raise `LocalError` on a node that would give each attempt of a call a new idempotency key."""
+        if not self.keeps_retry_keys:
+            raise LocalError(
+                "`retrying` needs wetware 0.5, but an older node has resumed this function: upgrade that "
+                "node, and then use `ww function retry`"
+            )
+
     # --- called by the host
     async def run_until_blocked(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
         """Deliver answers, run the durable function until it blocks, and return the report for the host."""
@@ -147,6 +178,8 @@ class _DurableFunctionState:
             wait = self._waits.get(number)
             if wait is not None and not wait.answer.done():
                 wait.answer.set_result(content)
+        self.keeps_retry_keys = KEEPS_RETRY_KEYS in answers
+        self._update_checkpoints(answers.get(CHECKPOINT_OUTCOME))
         self._turn_ended = loop.create_future()
         self._suspend_blockers = None
         self._report_timer = loop.call_later(report_interval, self._on_function_done)
@@ -162,6 +195,28 @@ class _DurableFunctionState:
         self._defer_outputs_until_result()
         cpu_clocks.keep_monotonic()
         return self._build_status_report()
+
+    def _update_checkpoints(self, outcome: str | None) -> None:
+        """End the checkpoints that were saved, have failed, or have waited for too long."""
+        if self._resumptions != snapshot_resources.RESUMPTIONS[0]:  # a node of 0.4.0 sends no outcome
+            self._resumptions = snapshot_resources.RESUMPTIONS[0]
+            outcome = ""
+        if outcome is not None:
+            self._end_checkpoints(outcome)
+        elif min(self._checkpoints.values(), default=math.inf) < self._loop.time():
+            obstacles = [*_thread_blockers(), *snapshot_resources.record_open_resources()]
+            self._end_checkpoints(
+                f"after {CHECKPOINT_TIMEOUT_SECONDS:g} s, it still has "
+                f"{', '.join(obstacles) or 'a call in progress or a busy task'}: wait for that, or end it"
+            )
+
+    def _end_checkpoints(self, problem: str) -> None:
+        for saved in self._checkpoints:
+            if not saved.done() and problem:
+                saved.set_exception(LocalError(f"cannot save the function: {problem}"))
+            elif not saved.done():
+                saved.set_result(None)
+        self._checkpoints.clear()
 
     def _defer_outputs_until_result(self) -> None:
         """Keep the files and images produced so far out of the reply, until the function's result is sent."""
@@ -193,12 +248,16 @@ class _DurableFunctionState:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True} if self.successor is None else {"done": True, "successor": self.successor}
-        due = self._next_timer_time()
+        rests = self._can_suspend()
+        is_checkpoint = rests and bool(self._checkpoints)
+        # To a node of 0.4.0, a checkpoint is a timer that has expired.
+        due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
-            "rests": self._can_suspend(),
+            "rests": rests,
+            "checkpoint": is_checkpoint,
             "stays": [*_thread_blockers(), *(self._suspend_blockers or ())][:MAX_REPORTED_LINES],
             "lines": _source_lines_of_waiting_tasks(
                 asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}
@@ -213,10 +272,14 @@ class _DurableFunctionState:
         """Return control to the host if the function can be suspended, and return True in that case.
 
         The event loop calls this when it is idle. The result is also True if idle pool workers were ended
-        instead.
+        instead, or a checkpoint has failed.
         """
         if self._can_suspend():
             self._on_function_done()
+            return True
+        if self._checkpoints and not threads.has_other_threads() and self._has_only_long_waits():
+            # No task is using what is open, so waiting would not help.
+            self._end_checkpoints(f"it has {', '.join(self._suspend_blockers or ())}: close that first")
             return True
         # The loop then polls without blocking, runs any results of the workers, and calls this again.
         return threads.has_other_threads() and self._has_only_long_waits() and threads.end_idle_workers()
@@ -226,9 +289,18 @@ class _DurableFunctionState:
         due = self._next_timer_time()
         return not (
             self.task.done()
-            or self._loop.is_waiting_for_host
+            or self._loop.is_waiting_for_replies
+            or self._loop.has_open_questions
             or self._loop._ready  # type: ignore[attr-defined]  # noqa: SLF001 - a thread may have just added to it
-            or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
+            or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS and not self._checkpoints)
+            or self._is_waiting_for_sockets()
+        )
+
+    def _is_waiting_for_sockets(self) -> bool:
+        """Return whether a watched socket is in use. A transport also watches an idle connection."""
+        return any(
+            events != selectors.EVENT_READ or describe_idle_connection(descriptor) is None
+            for descriptor, events in self._loop.watched_sockets.items()
         )
 
     def _can_suspend(self) -> bool:
@@ -236,9 +308,9 @@ class _DurableFunctionState:
         # In this order, because a thread can schedule a callback and end between the two checks.
         if threads.has_other_threads() or not self._has_only_long_waits():
             return False
-        if (
-            self._suspend_blockers is None
-        ):  # checked once per turn, since it takes a system call for each descriptor
+        # It takes a system call for each descriptor. So a wait uses this snippet's earlier answer, but a
+        # checkpoint must neither fail nor succeed by that.
+        if self._suspend_blockers is None or self._checkpoints:
             self._suspend_blockers = [
                 *snapshot_resources.record_open_resources(),
                 *(["a block of `connect`"] if uses_host() else []),
@@ -340,6 +412,7 @@ async def begin(
     mine = _DurableFunctionState(name, loop)
     _active_function[:] = [mine]
     time.sleep = _sleep
+    snapshot_resources.KEEPS_HTTP_CONNECTIONS[0] = True
     if IN_TYPED_SNIPPET[0]:  # only now has the function's source defined its classes
         arguments = [received(opened(each)) for each in arguments]
 
@@ -356,13 +429,14 @@ async def begin(
 
     mine.task = loop.create_task(call(), name="function")
     unstarted.watch(mine.task, (approve, _PendingApproval, Approval, ask, expect, Reply))
-    return await mine.run_until_blocked({}, patience)
+    return await mine.run_until_blocked({KEEPS_RETRY_KEYS: True}, patience)
 
 
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
     """Resume the function with `answers`, and return a status report for the host.
 
-    Each answer is keyed by the number that `_DurableFunctionState.wait` returned for it.
+    Each answer is keyed by the number that `_DurableFunctionState.wait` returned for it. For the other
+    keys, see `base/guest_protocol/function_protocol.py`.
     """
     return await _mine().run_until_blocked(answers, patience)
 
@@ -530,6 +604,56 @@ async def sleep(duration: float | str | timedelta) -> None:
     """Sleep for a number of seconds, a `timedelta`, or a duration such as "3 days"."""
     host.require_sandbox()
     await asyncio.sleep(_to_seconds(duration))
+
+
+async def checkpoint() -> None:
+    """Save the function now, so that the code before this call never runs again.
+
+    Calls of `capabilities` need no checkpoint. Use one after other effects, such as HTTP requests, and after
+    making a random value or reading the clock. It waits up to 30 seconds for other tasks' calls and threads.
+
+    Raises:
+        LocalError: The function cannot be saved, for example because it has an open TCP connection.
+    """
+    await _mine().request_checkpoint()
+
+
+def retrying(
+    capability: _Granted,
+    *,
+    max_attempts: int = 3,
+    backoff: float | str | timedelta = 1.0,
+    max_backoff: float | str | timedelta | None = None,
+) -> _Granted:
+    """Return a form of a granted function or object whose failed calls are repeated under the same key.
+
+    A call is repeated after a `RemoteError`: the method has raised an unexpected exception, or its worker is
+    missing or lost. `ValueError`, `LookupError`, `PermissionError` and listed exceptions are final. The last
+    attempt's error is raised.
+
+    Args:
+        capability: one of the function's `capabilities`.
+        max_attempts: the maximum number of attempts for each call.
+        backoff: the delay before the second attempt, which then doubles. A long one suspends the function.
+        max_backoff: the longest delay; by default five minutes, or `backoff` if that is longer.
+    """
+    mine = _mine()
+    if not isinstance(capability, GrantedObject):
+        raise LocalError(
+            f"cannot retry the calls of {capability!r:.80}: pass one of the function's `capabilities`, as in "
+            "`retrying(shop).pay(order)`"
+        )
+    if type(max_attempts) is not int or max_attempts < 1:
+        raise LocalError(f"invalid max_attempts {max_attempts!r:.60}: use a whole number of at least 1")
+    first = _to_seconds(backoff)
+    longest = max(first, MAX_BACKOFF_SECONDS) if max_backoff is None else _to_seconds(max_backoff)
+    if not 0 <= first <= longest < math.inf:
+        raise LocalError(
+            f"invalid backoff {backoff!r} or max_backoff {max_backoff!r}: use finite durations that are not "
+            "negative, with the shorter one as backoff"
+        )
+    policy = RetryPolicy(max_attempts, first, longest)
+    return cast("_Granted", RetryingObject(capability, policy, mine.check_node_keeps_retry_keys))
 
 
 def continue_as_new(*arguments: object) -> NoReturn:

@@ -19,11 +19,12 @@ from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.typed_values.calls import explained
 from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.base.values import plain_data
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
-from wetware.schema.host_object_capnp import GuestCalls
+from wetware.schema.host_object_capnp import GuestCalls, HostObject
 from wetware.spawn.calls.call_errors import builtin_error, not_an_object
 from wetware.spawn.calls.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
 from wetware.spawn.calls.handles import Conventions
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
 
 __all__ = ["CALL_CODES", "CALL_LOGS", "GrantedObject", "ObjectClient", "report_idleness"]
-__all__ += ["resolve_granted_object"]
+__all__ += ["call_with_number", "resolve_granted_object"]
 
 MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
 """Larger arguments are sent over the RPC connection, which has flow control."""
@@ -128,6 +129,18 @@ async def _call_host_object(
             else:
                 reply = await _calls_of(loop).take_reply(number=int(direct[1:]))
         return await outcome_of(reply, method, conventions)
+
+
+async def call_with_number(
+    what: GrantedObject, method: str, arguments: bytes, number: str, conventions: Conventions
+) -> object:
+    """Make an encoded call with the field `number` (`host_object.capnp`), which a direct call lacks."""
+    if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
+        return ACTIVE_RELAYS[0].run(call_with_number(what, method, arguments, number, conventions))
+    async with _using_connection():
+        callee = HostObject(hook_of(await resolve_granted_object(what)))
+        reply = await callee.call(method=method, arguments=arguments, number=number)
+    return await outcome_of(reply, method, conventions)
 
 
 if sys.platform == "wasi":

@@ -79,6 +79,11 @@ class HostSelector(selectors.BaseSelector):
                 interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
         self.interest = interest
 
+    @property
+    def watched_sockets(self) -> Mapping[int, int]:
+        """See `Sockets.masks`."""
+        return self._sockets.masks
+
     def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
         return self._keys
 

@@ -26,7 +26,7 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
@@ -126,6 +126,11 @@ class GuestLoop(asyncio.SelectorEventLoop):
             bool(self._host.interest & (host.SOCKETS_READY | host.CALL_REPLIES_READY))
             or self.has_open_questions
         )
+
+    @property
+    def watched_sockets(self) -> Mapping[int, int]:
+        """The `selectors` events that the loop is waiting for, by the descriptor of a socket or pipe."""
+        return self._host.watched_sockets
 
     @property
     def has_open_questions(self) -> bool:

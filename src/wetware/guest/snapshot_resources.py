@@ -10,6 +10,7 @@ Invariants:
 2. `restore_resources` runs in the resumed process before anything else. It reopens in-memory files with the
    same descriptors, offsets and locks, pipes with their unread bytes, and listening sockets.
 3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
+   Only a durable function's idle HTTP connections are opened again (`http_connections.py`).
 4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
    the next file that is opened.
 5. The files can be newer than the snapshot. One that has changed is lost, unless it is open for appending:
@@ -29,6 +30,7 @@ import sys
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from wetware.guest import host
+from wetware.guest.http_connections import IdleConnection, describe_idle_connection, put_connection
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
 from wetware.guest.processes import descriptors, signals, waiting
 from wetware.guest.processes.listeners import Listener, describe_listener, put_listener
@@ -40,7 +42,12 @@ if TYPE_CHECKING:
 
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["record_open_resources", "restore_resources"]
+__all__ = ["KEEPS_HTTP_CONNECTIONS", "RESUMPTIONS", "record_open_resources", "restore_resources"]
+
+KEEPS_HTTP_CONNECTIONS: Final = [False]
+"""Whether idle connections of the HTTP grant are restored."""
+RESUMPTIONS: Final = [0]
+"""How often this interpreter was resumed from a snapshot."""
 
 _UNLINKED_FILE_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
 _SEMAPHORES_MODULE: Final = "wetware.guest.multiprocess.semaphores"
@@ -67,6 +74,7 @@ class _File(NamedTuple):
 
 _files: Final[list[_File]] = []
 _listeners: Final[dict[int, Listener]] = {}
+_connections: Final[dict[int, IdleConnection]] = {}
 _lost: Final[dict[int, str]] = {}
 """The names of the resources that cannot be restored, by descriptor, for use in error messages."""
 _lost_files: Final[set[int]] = set()
@@ -77,6 +85,7 @@ def record_open_resources() -> Collection[str]:
     """Record the open files before a snapshot. Return the names of resources that cannot be restored."""
     _files.clear()
     _listeners.clear()
+    _connections.clear()
     _lost.clear()
     _lost_files.clear()
     waiting.collect_exit_codes()
@@ -113,6 +122,8 @@ def record_open_resources() -> Collection[str]:
             _files.append(_File(descriptor, f"/{path}", flags, offset, *details))
         elif is_socket and (listener := describe_listener(descriptor)) and listener.is_listening:
             _listeners[descriptor] = listener
+        elif is_socket and KEEPS_HTTP_CONNECTIONS[0] and (idle := describe_idle_connection(descriptor)):
+            _connections[descriptor] = idle
         elif is_socket:
             _lost[descriptor] = "a connection"
         elif not stat.S_ISDIR(state.st_mode):
@@ -140,6 +151,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
 
     A resource that cannot be reopened raises an error when it is used.
     """
+    RESUMPTIONS[0] += 1
     host.forget_inherited_handles()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
@@ -148,7 +160,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
     descriptors.reset_standard_streams()
     if _SEMAPHORES_MODULE in sys.modules:
         sys.modules[_SEMAPHORES_MODULE].restore_values()
-    if _files or _lost or _lost_files or _listeners:
+    if _files or _lost or _lost_files or _listeners or _connections:
         spare, missing = _reopen(_files)
         restored: dict[Listener, int] = {}
         for descriptor in _listeners:
@@ -156,6 +168,11 @@ def restore_resources(loop: GuestLoop | None) -> None:
                 spare.remove(descriptor)
             else:
                 _lost[descriptor] = "a listening socket"
+        for descriptor, connection in _connections.items():
+            if descriptor in spare and put_connection(descriptor, connection):
+                spare.remove(descriptor)
+            else:
+                _lost[descriptor] = "a connection"
         lost_files = _lost_files | {file.descriptor for file in missing}
         for descriptor in spare - lost_files:
             os.close(descriptor)
@@ -173,7 +190,7 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
         The reserved numbers, and the files that could not be reopened.
     """
     wanted = {file.descriptor: file for file in files}
-    last, descriptor = max((*wanted, *_lost_files, *_listeners), default=0), 0
+    last, descriptor = max((*wanted, *_lost_files, *_listeners, *_connections), default=0), 0
     spare: set[int] = set()
     reopened: dict[int, int] = {}  # a descriptor for each open file, by its former number in the host
     while descriptor < last:

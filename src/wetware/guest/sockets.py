@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import selectors
+from collections.abc import Mapping
 from typing import Any
 
 __all__ = ["Sockets"]
@@ -17,6 +18,11 @@ class Sockets:
 
     def __bool__(self) -> bool:
         return bool(self._masks)
+
+    @property
+    def masks(self) -> Mapping[int, int]:
+        """The `selectors` events that are watched, by descriptor."""
+        return self._masks
 
     def register(self, descriptor: int, events: int) -> None:
         """Watch a socket or pipe for `selectors` events. Raises `ValueError` for other descriptors."""

@@ -1,7 +1,8 @@
 """Cluster-wide names: the entries with the prefix `cluster/` in every node's capability store.
 
     key in the store     .ww/names/NAME
-    value                `live HOME NUMBER`, followed by `leaving` while HOME stops; or `deleted`
+    value                `live HOME NUMBER`, followed by `leaving` while HOME stops, and by `silent` while
+                         its worker does not answer; or `deleted`
     lease                that of HOME, the node that holds the capability
 
 Invariants:
@@ -75,6 +76,7 @@ class _NameRecord(NamedTuple):
     version: int
     location: RemoteLocation
     is_leaving: bool = False
+    is_silent: bool = False
 
 
 class ClusterNames:
@@ -95,6 +97,7 @@ class ClusterNames:
         """The names that this node must set again."""
         self._ahead: dict[str, int] = {}
         """The versions of names that were read before their events arrived."""
+        self._announcing: set[str] = set()  # the names whose `silent` is being written
         self._applied_revision = 0  # the revision up to which all events were applied
         self._calls = Membrane()  # it only tracks the calls that pass through this node
         self._call_expected_until = 0.0
@@ -133,6 +136,29 @@ class ClusterNames:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
+
+    # --- silent workers
+    def is_silent(self, name: str) -> bool:
+        """See `SharedNames.is_silent`."""
+        return name in self._records and self._records[name].is_silent
+
+    def announce_silence(self, name: str) -> None:
+        """See `SharedNames.announce_silence`."""
+        record = self._records.get(name)
+        if record is None or record.location.number not in self._local or name in self._announcing:
+            return
+
+        async def write() -> None:
+            try:
+                await self._write(name, record.location.number, {RECORD_PREFIX + name: record.version})
+            except WetwareError as error:  # the next sweep tries again
+                log.debug("cannot update the cluster-wide name %s: %s", name, error)
+            finally:
+                self._announcing.discard(name)
+
+        if record.is_silent != self._node.has_gone_silent(name):
+            self._announcing.add(name)
+            self._start_background_task(write())
 
     # --- stopping
     def is_leaving(self, name: str) -> bool:
@@ -182,7 +208,7 @@ class ClusterNames:
             committed = await self._write(name, number, versions)
             if not committed:
                 return 0
-            self._apply_record_to_table(name, self._encode_record(number), committed.revision)
+            self._apply_record_to_table(name, self._encode_record(name, number), committed.revision)
         finally:
             # Even after an error, the watch may have shown that the write was applied.
             if name not in self._records or self._records[name].location.number != number:
@@ -190,12 +216,13 @@ class ClusterNames:
         self._ahead[name] = committed.revision
         return table.version(name)
 
-    def _encode_record(self, number: int) -> bytes:
+    def _encode_record(self, name: str, number: int) -> bytes:
         state = " leaving" if self._node.is_stopping else ""
+        state += " silent" if self._node.has_gone_silent(name) else ""
         return f"live {self._store.service.home or '-'} {number}{state}".encode()
 
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
-        value = {RECORD_PREFIX + name: self._encode_record(number)}
+        value = {RECORD_PREFIX + name: self._encode_record(name, number)}
         space = Space.SIGNAL if name in self._expired else Space.NEW_DATA
         for attempt in range(2):
             async with self._lease_lock:
@@ -332,7 +359,9 @@ class ClusterNames:
                 self._write_in_background(name, partial(self._remove_record, name, version))
                 return
             self._expired.pop(name, None)
-            self._records[name] = _NameRecord(version, location, is_leaving="leaving" in words[3:])
+            self._records[name] = _NameRecord(
+                version, location, is_leaving="leaving" in words[3:], is_silent="silent" in words[3:]
+            )
             # A new version of the entry would fail its owner's next conditional write.
             if old is not None and old.location == location:
                 self._node.notify_watchers(name)

@@ -19,6 +19,7 @@ from wetware.work.core.functions import (
     CANCEL_PREFIX,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
+    REPLY_PREFIX,
     Answerer,
     AwaitedAnswer,
     Function,
@@ -131,9 +132,15 @@ async def delete_messages(
     name: str,
     *,
     queue: str = "",
-    kinds: Collection[str] = (ANSWER_PREFIX, ANSWERER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX),
+    kinds: Collection[str] = (
+        ANSWER_PREFIX,
+        ANSWERER_PREFIX,
+        EARLY_ANSWER_PREFIX,
+        CANCEL_PREFIX,
+        REPLY_PREFIX,
+    ),
 ) -> None:
-    """Delete the answers and cancellation requests that an ended or removed function has left behind.
+    """Delete the answers, replies and cancellations that an ended or removed function has left behind.
 
     Nothing is deleted if the name has been reused, because the messages then belong to the new function.
     `queue` is the key prefix of the account's functions, unless `store` is already narrowed to it.

@@ -20,6 +20,7 @@ from wetware.errors import LocalError
 from wetware.kv.client import item_from_message
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
 from wetware.process.reasons import Killed
+from wetware.work.core.call_journal import CompletedCall, JournalEntry, journal_prefix
 from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
@@ -88,6 +89,7 @@ class FunctionDetails:
         omitted: the number of earlier events.
         can_retry: whether it has failed, and `retry` can continue it.
         missing: what is not known about it, and why.
+        calls: the completed calls of its current turn, oldest first.
     """
 
     function: str
@@ -102,6 +104,7 @@ class FunctionDetails:
     omitted: int
     can_retry: bool
     missing: str
+    calls: Sequence[CompletedCall] = ()
 
     @property
     def old_code(self) -> bool:
@@ -239,7 +242,17 @@ class StoredFunction:
             omitted=history.omitted,
             can_retry=can_retry,
             missing=missing,
+            calls=await self._completed_calls(store, task) if task else (),
         )
+
+    async def _completed_calls(self, store: Store, task: Function) -> list[CompletedCall]:
+        created = self.items[FUNCTION_PREFIX].created
+        found = []
+        async for item in store.items(journal_prefix(self.name, task)):
+            entry = JournalEntry.of(item, created=created, turns=range(task.turn, task.turn + 1))
+            if entry is not None and entry.is_completed_call:
+                found.append((item.version, CompletedCall(entry.at, entry.call, entry.raised)))
+        return [call for _, call in sorted(found)]
 
     async def start_successor(
         self,
@@ -248,10 +261,12 @@ class StoredFunction:
         history: History,
         runs: AttemptHistory,
         arguments: Sequence[object] | None = None,
+        more: Mapping[str, bytes] | None = None,
     ) -> bool:
         """Replace the execution with a new one. Return False if the function has changed meanwhile.
 
         With `arguments`, the function continues as new, unless it was cancelled. Otherwise it is restarted.
+        `more` has further records for the same transaction.
         """
         name, given, origin, expect = self.name, self.definition, self.origin, self.versions
         if given is None:
@@ -280,6 +295,7 @@ class StoredFunction:
             f"{ORIGIN_PREFIX}{name}": origin.content(),
             f"{ATTEMPTS_PREFIX}{name}": runs.content(),
             f"{HISTORY_PREFIX}{name}": replace(history, started=now, ended=0.0).content(),
+            **(more or {}),
         }
         return bool(
             await store.commit(expect=expect, put=put, delete=delete, blobs=referenced_blobs(given.spec))

@@ -102,6 +102,7 @@ if TYPE_CHECKING:
     from zoneinfo import ZoneInfo
 
     from wetware.capnp.runtime import Server
+    from wetware.process.reasons import ExitReason
     from wetware.work.access import Access
 
 __all__ = ["Attempt", "JobOutput", "JobResult", "JobSpec", "JobState", "Jobs"]
@@ -467,7 +468,12 @@ class Jobs(PausableQueue, JobOutputs):
         Args:
             *keys: the keys of the jobs; by default, all failed jobs, which include the cancelled ones.
         """
-        wanted, again, runs = set(distinct_keys(keys)), 0, await self._records_by_key(ATTEMPT_HISTORY_PREFIX)
+        return len(await self._requeue(keys))
+
+    async def _requeue(self, keys: tuple[str, ...]) -> list[ExitReason]:
+        """Carry out `retry`, and return the reason for which each requeued job had failed."""
+        wanted, runs = set(distinct_keys(keys)), await self._records_by_key(ATTEMPT_HISTORY_PREFIX)
+        reasons = []
         for key, item in (await self._records_by_key(DONE_PREFIX)).items():
             if (not wanted or key in wanted) and not (
                 done := read_result(item.key, item.version, item.value)
@@ -485,8 +491,9 @@ class Jobs(PausableQueue, JobOutputs):
                     f"{kind}{key}"
                     for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
                 ]
-                again += await self._put_job(key, job, {item.key: item.version}, gone, before.instance)
-        return again
+                if await self._put_job(key, job, {item.key: item.version}, gone, before.instance):
+                    reasons.append(done.reason)
+        return reasons
 
     async def cancel(self, *keys: str) -> int:
         """Cancel waiting or running jobs, which fail with the reason `Killed`. Return how many there were."""

@@ -26,7 +26,7 @@ from wetware.cli.work.function_reruns import RerunFunctions, retry_functions
 from wetware.cli.work.function_table import FunctionTable, PartialOutput
 from wetware.cli.work.job_logs import AttemptLog, existing_state, follow_output
 from wetware.cli.work.listing import list_work
-from wetware.process.reasons import with_backtrace
+from wetware.process.reasons import Killed, with_backtrace
 from wetware.work.core.functions import FUNCTIONS_QUEUE
 from wetware.work.core.job_logs import JobOutput
 from wetware.work.core.records import PAUSED_REASON
@@ -334,10 +334,11 @@ def _describe_state(job: JobState) -> str:
 
 @dataclass(frozen=True, slots=True)
 class RetryResult:
-    """The number of failed jobs that were requeued."""
+    """The number of failed jobs that were requeued, and how many of them had been cancelled."""
 
     count: int
     output_stream: Literal["stdout", "stderr"] = "stdout"
+    cancelled: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -346,11 +347,12 @@ class RetryResult:
 
     def output_blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
-        return [Text(f"{pluralize(self.count, 'job', 'jobs')} again")]
+        cancelled = f", of which {self.cancelled} had been cancelled" if self.cancelled else ""
+        return [Text(f"{pluralize(self.count, 'job', 'jobs')} again{cancelled}")]
 
     def to_json(self) -> dict[str, object]:
         """Return the number of retried jobs as JSON."""
-        return {"again": self.count}
+        return {"again": self.count, "cancelled": self.cancelled}
 
 
 @click.command(
@@ -376,7 +378,8 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult |
                     return await retry_functions(client, keys)
         async with _open_job_queue(queue, options) as jobs:
             await _note_jobs_that_have_not_failed(jobs, keys)
-            return RetryResult(await jobs.retry(*keys))
+            reasons = await jobs._requeue(keys)  # noqa: SLF001 - `retry` returns only their number
+            return RetryResult(len(reasons), cancelled=sum(isinstance(each, Killed) for each in reasons))
 
     return asyncio.run(fetch())
 

@@ -243,7 +243,7 @@ def ls(*, old_code: bool, **options: Any) -> Result:
 @client_options
 @json_option
 def show(*, name: str, wait: bool, **options: Any) -> Result:
-    """Show the state, arguments, code version, history, output and return value of function NAME."""
+    """Show the state, arguments, code, history, completed calls, output and value of function NAME."""
 
     async def call(client: ClusterClient) -> Result:
         functions = client.functions

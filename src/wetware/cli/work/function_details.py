@@ -1,4 +1,4 @@
-"""The part of `ww function show` that gives a function's arguments, code version and history."""
+"""The part of `ww function show` that gives a function's arguments, code, history and completed calls."""
 
 from __future__ import annotations
 
@@ -36,7 +36,16 @@ def details_blocks(details: FunctionDetails) -> list[Block]:
     ]
     omitted = [("", "", "", f"({details.omitted} earlier events are not kept)")] if details.omitted else []
     history = Table("history", ("time", "event", "who", "what"), [*omitted, *rows])
-    return [Fields([each for each in fields if each[1]]), *([history] if rows else [])]
+    outcomes = [
+        (format_timestamp(each.time), each.call, f"raised {each.raised}" if each.raised else "returned")
+        for each in details.calls
+    ]
+    calls = Table("calls", ("time", "completed call of this turn", "outcome"), outcomes)
+    return [
+        Fields([each for each in fields if each[1]]),
+        *([history] if rows else []),
+        *([calls] if outcomes else []),
+    ]
 
 
 def details_json(details: FunctionDetails) -> dict[str, object]:
@@ -56,4 +65,5 @@ def details_json(details: FunctionDetails) -> dict[str, object]:
         **{name: getattr(details, name) for name in plain},
         "arguments": json.loads(plain_data.encode(details.arguments, large_numbers=True), parse_constant=str),
         "history": [each._asdict() for each in details.history],
+        "calls": [each._asdict() for each in details.calls],
     }

@@ -12,6 +12,7 @@ Invariants:
 5. Names that start with `cluster/` are cluster-wide. Writes to them go through `SharedNames`, which keeps the
    table in sync. An entry provided by another node is a `RemoteLocation`, and that node reports its loss.
 6. A name without a live entry is served by its workers (`client/worker.py`), which belong to one account.
+7. A worker that has not renewed its entry for `SILENT_AFTER_SWEEPS` is chosen only if no other one is left.
 
 Tested in `tests/services/test_capstore.py`.
 """
@@ -84,6 +85,8 @@ PROBE_INTERVAL_SECONDS: Final = 5.0
 """How often to ping providers that are reached through other nodes."""
 SWEEP_BATCH_SIZE: Final = 1000
 """The number of entries that one sweep checks."""
+SILENT_AFTER_SWEEPS: Final = 8
+"""A worker renews its entry every second. Counting sweeps, and not time, excuses this node's own stalls."""
 
 _STATES_TO_WIRE: Final = {
     "live": VersionedStore_State.LIVE,
@@ -126,6 +129,7 @@ class NodeCapStore(Generic[K]):
         self._timer: asyncio.TimerHandle | None = None
         self._sweeps = 0
         self._sweep_cursor = ""
+        self._unrenewed_sweeps: dict[str, int] = {}  # by the entries of the workers on this node
         self._changed_at = ChangeTimes()
         self._sharing_since = -math.inf
         self.is_stopping = False
@@ -193,6 +197,22 @@ class NodeCapStore(Generic[K]):
         self.check_liveness(name)
         entries = [name] if self.table.version(name) else self.workers_of(name)
         return [each for each in entries if leaving or shared is None or not shared.is_leaving(each)]
+
+    def ranked_providers(self, name: str) -> list[str]:
+        """Return the entries that serve a name, best first. Equally good ones are in random order."""
+        entries = self.providers_of(name, leaving=True)
+        random.shuffle(entries)
+        if (shared := self.shared_names_for(name)) is not None:
+            entries.sort(key=lambda entry: (shared.is_silent(entry), shared.is_leaving(entry)))
+        return entries
+
+    def has_gone_silent(self, entry: str) -> bool:
+        """Return whether an entry belongs to a worker on this node that has stopped renewing it."""
+        return self._unrenewed_sweeps.get(entry, 0) >= SILENT_AFTER_SWEEPS
+
+    def on_worker_renewed(self, entry: str) -> None:
+        """Record that a worker is answering."""
+        self._unrenewed_sweeps.pop(entry, None)
 
     def seconds_without_provider(self, name: str) -> float | None:
         """Return how long a name has had no provider, or None if it has one."""
@@ -267,9 +287,14 @@ class NodeCapStore(Generic[K]):
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
         entries, self._sweep_cursor = self.table.page_of_live_entries(self._sweep_cursor, SWEEP_BATCH_SIZE)
+        for name in [name for name in self._unrenewed_sweeps if not self.table.version(name)]:
+            del self._unrenewed_sweeps[name]
         for name, held in entries:
             if isinstance(held, RemoteLocation):
                 continue
+            if WORKER_INFIX in name and self._shared is not None and is_shared(name):
+                self._unrenewed_sweeps[name] = self._unrenewed_sweeps.get(name, 0) + 1
+                self._shared.announce_silence(name)
             if is_lost(held):
                 self.mark_lost(name, held)
             elif ping_remote and name not in self._probes and is_remote(held):
@@ -362,6 +387,12 @@ class CapStoreServer(VersionedStore_Server):
         may_read = self._read and not self._holder.revoked
         return self._store.seconds_without_provider(self._prefix + name) if may_read else None
 
+    def ranked_providers(self, name: str) -> Sequence[str]:
+        """See `NodeCapStore.ranked_providers`. A handle that may not read gets none."""
+        if not self._read or self._holder.revoked:
+            return []
+        return [each.removeprefix(self._prefix) for each in self._store.ranked_providers(self._prefix + name)]
+
     async def look_up(self, name: str, *, for_call: bool = False) -> tuple[Client, int]:
         """Return a name's capability, and its version, which is 0 for a worker's. See `SharedNames.fetch`."""
         self._check_read_access()
@@ -370,8 +401,7 @@ class CapStoreServer(VersionedStore_Server):
         if shared is not None:
             with contextlib.suppress(BrokenError):  # without a quorum, fall back to the local state
                 await shared.refresh(name)
-        entries = store.providers_of(name) or store.providers_of(name, leaving=True) or [name]
-        entry = random.choice(entries)  # noqa: S311 - it only spreads the calls
+        entry = next(iter(store.ranked_providers(name)), name)
         held, version = store.table.get(entry)
         if isinstance(held, RemoteLocation):
             assert shared is not None, "only names of the cluster lead to other nodes"
@@ -451,6 +481,7 @@ class CapStoreServer(VersionedStore_Server):
         self._check_write(name)
         if store.is_stopping and WORKER_INFIX in name:  # this is how a worker learns that it must move
             raise NodeStoppingError
+        store.on_worker_renewed(name)
         if (shared := store.shared_names_for(name)) is not None:
             await shared.refresh(name)
         store.check_liveness(name)

@@ -79,6 +79,12 @@ class SharedNames(Protocol):
     def is_leaving(self, name: str) -> bool:
         """Return whether the node that holds an entry is stopping."""
 
+    def is_silent(self, name: str) -> bool:
+        """Return whether an entry's worker has stopped answering its node."""
+
+    def announce_silence(self, name: str) -> None:
+        """Tell the other nodes if a worker on this node has gone silent, or answers again."""
+
     def announce_state(self) -> None:
         """Mark this node's entries as leaving if it is stopping, or else unmark them. They keep working."""
 

@@ -97,6 +97,12 @@ class _GuestConnection:
         """Make the guest's reads fail."""
         self._stream.fail()
 
+    async def next_request(self, scheme: str) -> object:
+        """Like `next_event`, between two requests."""
+        if not self.state.trailing_data[0]:
+            self._stream.mark_idle(scheme)
+        return await self.next_event()
+
     async def next_event(self) -> Any:
         """Return the next h11 event, reading from the socket as needed."""
         while (event := self.state.next_event()) is h11.NEED_DATA:
@@ -153,7 +159,7 @@ async def serve(
 
     scheme = "http"
     try:
-        while isinstance(request := await guest.next_event(), h11.Request):
+        while isinstance(request := await guest.next_request(scheme), h11.Request):
             word = tls_requests.confirm(request.target) if request.method == REQUEST_METHOD else b""
             if word or _is_tls_upgrade(request):
                 await guest.upgrade(word + frame(Frame.PROXIED, host.encode()) if word else UPGRADE_RESPONSE)

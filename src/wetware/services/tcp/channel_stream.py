@@ -23,6 +23,8 @@ class ChannelStream:
 
     Attributes:
         body_bytes: the memory that the stream's user holds for the current HTTP exchange or TLS frame.
+        transferred_bytes: the bytes that have passed in both directions.
+        idle_scheme: see `mark_idle`; empty once the guest has written again.
     """
 
     __slots__ = (
@@ -33,6 +35,8 @@ class ChannelStream:
         "_readable",
         "_wake_guest",
         "body_bytes",
+        "idle_scheme",
+        "transferred_bytes",
     )
 
     def __init__(
@@ -44,6 +48,8 @@ class ChannelStream:
         self._read_buffer = bytearray()
         self._ended = False
         self.body_bytes = 0
+        self.transferred_bytes = 0
+        self.idle_scheme = ""
         self._readable = asyncio.Event()
         channel.receive(self._on_data, self._on_end)
 
@@ -52,7 +58,13 @@ class ChannelStream:
         """The bytes that wait in the host, in either direction."""
         return self.body_bytes + len(self._read_buffer) + self._channel.unread_byte_count
 
+    def mark_idle(self, scheme: str) -> None:
+        """Record that the HTTP proxy waits for a new request, which it will send with this scheme."""
+        self.idle_scheme = "" if self._read_buffer else scheme
+
     def _on_data(self, content: bytes) -> None:
+        self.idle_scheme = ""  # first, because the guest's thread reads it after the count
+        self.transferred_bytes += len(content)
         self._count_bytes(len(content))
         self._read_buffer += content
         self._channel.pause()
@@ -83,6 +95,7 @@ class ChannelStream:
 
     async def write(self, content: bytes) -> None:
         """Send bytes to the guest, and wait while its buffer is full."""
+        self.transferred_bytes += len(content)
         self._count_bytes(len(content))
         has_capacity = self._channel.feed(content)
         self._wake_guest()

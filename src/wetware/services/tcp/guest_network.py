@@ -26,6 +26,8 @@ from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.guest_protocol.function_protocol import MUST_CANCEL_NAME
+from wetware.base.guest_protocol.idle_connections import IDLE_SUFFIX, HttpOrigin, idle_query
 from wetware.base.guest_protocol.tls_protocol import CONFIRMS_TLS, RELAYS_TLS, YES_ADDRESS
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of objects of ours
@@ -155,13 +157,13 @@ class _GuestSocket:
         ):
             self._finish_connecting(None, problem)
             return
-        with self._open_stream() as stream:
+        with self._open_stream(host, port) as stream:
             await (self._proxy(stream, host, port) if connection is None else self._relay(stream, connection))
 
     async def _route_by_first_request(self, host: str, port: int, proxied_schemes: tuple[str, ...]) -> None:
         from wetware.services.http.proxy import starts_with_request
 
-        with self._open_stream() as stream:
+        with self._open_stream(host, port) as stream:
             async with asyncio.TaskGroup() as tasks:
                 needs_proxy = tasks.create_task(starts_with_request(stream, proxied_schemes))
                 await asyncio.wait([needs_proxy], timeout=SILENCE_SECONDS)
@@ -197,15 +199,15 @@ class _GuestSocket:
             await serve_exchange(stream, self._network.http)
 
     @contextlib.contextmanager
-    def _open_stream(self) -> Iterator[ChannelStream]:
+    def _open_stream(self, host: str = "", port: int = 0) -> Iterator[ChannelStream]:
         network, channel = self._network, Channel()
         stream = ChannelStream(channel, network.wake, network.count_bytes)
-        network.streams.add(stream)
+        network.streams[stream] = host, port
         self._finish_connecting(channel, "")
         try:
             yield stream
         finally:
-            network.streams.discard(stream)
+            del network.streams[stream]
             stream.close()
 
     async def _relay(
@@ -267,10 +269,11 @@ class GuestNetwork:
         http, tcp: the clients of the session's capabilities; None without them.
         loop: the event loop, which runs everything except the methods that the process calls.
         open: the number of connections that are opening, open or still sending.
-        streams: the streams of the open connections.
+        streams: the streams of the open connections, each with its host and port.
         tls_requests: the requests for TLS that the sandbox has announced.
         tls_work: runs and charges TLS for the process.
         on_traffic: called with the size of each transfer (`host/buffer_charge.py`).
+        must_cancel: answers a durable function's lookup of `MUST_CANCEL_NAME`.
     """
 
     __slots__ = (
@@ -284,6 +287,7 @@ class GuestNetwork:
         "_waker",
         "http",
         "loop",
+        "must_cancel",
         "on_traffic",
         "open",
         "streams",
@@ -302,7 +306,8 @@ class GuestNetwork:
         self.open = 0
         self.tls_requests = TlsRequests()
         self.tls_work = TlsWork()
-        self.streams: set[ChannelStream] = set()
+        self.streams: dict[ChannelStream, tuple[str, int]] = {}
+        self.must_cancel: Callable[[], bool] = bool
         self.on_traffic: Callable[[int], None] | None = None
         self.tcp = None if tcp is None else Dialer(hook_of(tcp))
         self._lock = threading.Lock()
@@ -324,6 +329,10 @@ class GuestNetwork:
     def lookup(self, name: str) -> list[str]:
         if self.tls_requests.announce(name) or name == CONFIRMS_TLS or (name == RELAYS_TLS and self.tcp):
             return [YES_ADDRESS]
+        if name == MUST_CANCEL_NAME:
+            return [YES_ADDRESS] if self.must_cancel() else []
+        if name.endswith(IDLE_SUFFIX):
+            return self._describe_if_idle(name)
         try:
             host = normalize_host(name)
         except WetwareError:
@@ -339,14 +348,29 @@ class GuestNetwork:
                 self._names.append(host)
         return [str(PLACEHOLDER_NETWORK[at + 1])]
 
-    def connect(self, address: str, port: int, *, own_loopback: bool = False) -> _GuestSocket:
-        link = _GuestSocket(self)
-        host = address
+    def _describe_if_idle(self, query: str) -> list[str]:
+        """Answer an `idle_query`. It names no stream, so all those to the same port must be idle."""
+        address = query.removesuffix(IDLE_SUFFIX).split(".", 2)[-1]
+        host = self._host_of(address)
+        peers = {stream: port for stream, (name, port) in self.streams.copy().items() if name == host}
+        found = [each for each in peers if query == idle_query(address, peers[each], each.transferred_bytes)]
+        schemes = {each.idle_scheme for each in found}
+        if len(schemes) != 1 or not all(each.idle_scheme for each in peers if peers[each] == peers[found[0]]):
+            return []
+        return HttpOrigin(schemes.pop(), host).as_addresses()
+
+    def _host_of(self, address: str) -> str:
+        """Return the name for which `lookup` has returned an address, or else the address."""
         parsed = parse_ip_literal(address)
         if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDER_NETWORK:
             at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
             with self._lock:
-                host = self._names[at] if 0 <= at < len(self._names) else address
+                return self._names[at] if 0 <= at < len(self._names) else address
+        return address
+
+    def connect(self, address: str, port: int, *, own_loopback: bool = False) -> _GuestSocket:
+        link = _GuestSocket(self)
+        host = self._host_of(address)
         return self._start(link, partial(link.run_connection, host, port, own_loopback=own_loopback))
 
     def open_http_exchange(self) -> _GuestSocket:

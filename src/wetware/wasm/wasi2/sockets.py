@@ -22,6 +22,7 @@ from enum import Enum, auto
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.guest_protocol.idle_connections import IDLE_SUFFIX, idle_query
 from wetware.wasm.files.file_types import EINTR
 from wetware.wasm.limits import CHANNEL_BUFFER_BYTES
 from wetware.wasm.runtime.typed_hostcall import ComponentFunction
@@ -91,11 +92,14 @@ class _Socket:
         failed: The errno of the last failed read or write, until it is fetched.
         is_interrupted: Whether a signal has ended the process's wait for this socket.
         is_to_own_port: Whether the address to which it connects can be a port of its own sandbox.
+        dialled: The address and port that it has passed to the network.
+        read_bytes: How much the process has read from it.
     """
 
     __slots__ = (
         *("connecting", "end", "events", "failed", "family", "is_interrupted", "is_to_own_port"),
         *("keep_alive", "local", "loopback", "memory", "output", "port", "remote", "state", "streams"),
+        *("dialled", "read_bytes"),
     )
 
     def __init__(self, family: str, memory: HostMemory, loopback: Loopback, events: SocketEvents) -> None:
@@ -103,6 +107,8 @@ class _Socket:
         self.state = _State.UNBOUND
         self.keep_alive = self.is_interrupted = self.is_to_own_port = False
         self.failed = 0
+        self.read_bytes = 0
+        self.dialled = "", 0
         self.local: tuple[Address, int] | None = None
         self.remote: tuple[Address, int] | None = None
         self.port: Port | None = None
@@ -168,6 +174,7 @@ class _SocketInput(InputStream):
             raise
         if content is None and is_interrupted:
             raise self._socket.record(InterruptedError(errno.EINTR, "a signal has arrived"))
+        self._socket.read_bytes += len(content or b"")
         return content
 
 
@@ -213,10 +220,11 @@ class _Output:
     """
 
     filetype = 0
-    __slots__ = ("_channel", "_charged", "_memory")
+    __slots__ = ("_channel", "_charged", "_memory", "written_bytes")
 
     def __init__(self, channel: Channel, memory: HostMemory) -> None:
         self._channel, self._memory, self._charged = channel, memory, 0
+        self.written_bytes = 0
 
     def release(self) -> None:
         """Close the stream and release its charge, because the socket has been dropped."""
@@ -229,7 +237,9 @@ class _Output:
             self._charged = min(self._charged + len(content), BUFFER_BYTES)
             if not self._memory.hold(self, self._charged):
                 raise OSError(errno.ENOBUFS, "the memory limit is reached")
-        return self._channel.writer.write_beyond_capacity(waker, content)
+        count = self._channel.writer.write_beyond_capacity(waker, content)
+        self.written_bytes += count or 0
+        return count
 
     def writable(self, waker: Waker) -> bool:
         return self._channel.writer.writable(waker)
@@ -253,7 +263,7 @@ def _resolve(caller: Caller, _network: Any, name: str) -> Any:
     if name == _OWN_NAME or (is_localhost and caller.network is None):
         found = [str(_LOOPBACK_ADDRESSES[4])]
     elif caller.network is not None:
-        found = caller.network.lookup(name)
+        found = caller.network.lookup(_idle_query_for(caller, name) if name.endswith(IDLE_SUFFIX) else name)
         if is_localhost and found:  # a grant may name `localhost`, so the network must still get the name
             loopback.alias = ip_address(found[0])
     elif _is_own_address(name):
@@ -261,6 +271,22 @@ def _resolve(caller: Caller, _network: Any, name: str) -> Any:
     else:
         return False, "access-denied"
     return (True, _ResolvedAddressIterator(found)) if found else (False, "invalid-argument")
+
+
+def _idle_query_for(caller: Caller, name: str) -> str:
+    """Complete a guest's question whether a connection is idle (`guest_protocol/idle_connections.py`).
+
+    The node cannot see the bytes that are on their way to or from an isolated process, so it compares counts.
+    """
+    for each in caller.handles:
+        if (
+            isinstance(each, _Socket)
+            and each.output
+            and each.local
+            and name == f"{each.local[1]}{IDLE_SUFFIX}"
+        ):
+            return idle_query(*each.dialled, each.read_bytes + each.output.written_bytes)
+    return IDLE_SUFFIX
 
 
 def _is_own_address(text: str) -> bool:
@@ -385,7 +411,8 @@ def _start_connect(
             return False, "connection-refused" if is_own else "access-denied"
         if not socket.memory.hold(socket, BUFFER_BYTES):
             return False, "out-of-memory"
-        socket.connecting = caller.network.connect(str(ip), port, own_loopback=is_own)
+        socket.dialled = str(ip), port
+        socket.connecting = caller.network.connect(*socket.dialled, own_loopback=is_own)
     socket.local, socket.remote, socket.state = local, remote, _State.CONNECTING
     return True, None
 

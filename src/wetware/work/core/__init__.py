@@ -4,5 +4,5 @@
 `groups.py`, and `waiting.py` and `stalls.py` explain why others do not. `retries.py` times a failed job's
 next attempt, `timetable.py` has schedules, and `job_logs.py` the stored output. `replicas.py`, `health.py`
 and `scaling.py` are for services, and `functions.py` for durable functions. `quota.py` limits an account's
-bytes, and `call_keys.py` makes idempotency keys.
+bytes, `call_keys.py` makes idempotency keys, and `call_journal.py` has the stored replies of a function.
 """

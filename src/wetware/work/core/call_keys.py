@@ -95,6 +95,15 @@ class CallKeys:
         """Return a job's keys. For `instance`, see `AttemptHistory`; the account can write any text there."""
         return cls(job._replace(key=f"{job.key}/{instance!a:.100}"), 0, None, 0.0)
 
+    @property
+    def step(self) -> int:
+        """The number of the step that has started this sequence."""
+        return self._step
+
+    def key_for_retries(self, name: str, method: str, arguments: bytes, token: str) -> str:
+        """Return the key of all attempts of a `retrying` call, in any step. The guest chooses `token`."""
+        return idempotency_key_of(self._identity, -1, name, method, arguments + token.encode(), 0)
+
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
         """Count a call, and return its key. `arguments` is a hash."""
         first = idempotency_key_of(self._identity, self._step, name, method, arguments, 0)
@@ -112,7 +121,8 @@ class CallKeys:
 
         Raises `LimitError` if it should continue them, but there are too many.
         """
-        wait = max(report.until - now, 0.0)
+        # A checkpoint counts as the shortest suspension, or a loop of them would carry its keys forever.
+        wait = max(report.until - now, float(report.is_checkpoint))
         if wait >= self._seconds:
             return None
         if len(self._counts) > MAX_CARRIED_CALLS:

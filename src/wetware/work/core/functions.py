@@ -25,12 +25,16 @@ A step is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/failed/KEY       the last `function` record of a failed function, for `retry`
     work/ACCOUNT/functions/early/KEY/ID/at-N
                                             when the answer to wait N was given
+    work/ACCOUNT/functions/early/KEY/ID/delivered
+                                            the answers that start ID had received when it continued as new
+    work/ACCOUNT/functions/reply/KEY/ID/CALL
+                                            the reply to a call of the current step (`call_journal.py`)
 
 Invariants:
 
 1. The node that claims a function resumes it from its saved state. It then writes the next state and the new
    waits, and deletes the consumed answers, in one transaction. So a step either commits entirely or is
-   repeated from the previous state.
+   repeated from the previous state, with the replies in its journal.
 2. An answer is written only if the function exists and this wait has no answer yet. It is deleted only
    together with the state that consumed it, so it is delivered exactly once.
 3. A function is due when its timer expires, one of its waits has an answer, or it is cancelled.
@@ -48,7 +52,7 @@ Invariants:
 10. A failed function keeps its saved state and its answers, so that a retry is just a repeated step. One that
     was cancelled or has timed out does not: its cleanup may have undone what the state relies on.
 11. A restart or `continue_as_new` replaces the execution in one transaction. The successor's first step
-    deletes the messages of its predecessor before any code runs.
+    deletes the messages of its predecessor before any code runs, and reports the answers that are lost.
 
 Tests: `tests/work/test_functions_simulation.py`.
 """
@@ -93,7 +97,7 @@ __all__ += [
 __all__ += ["AwaitedAnswer", "Function", "FunctionDefinition", "FunctionOutcome", "PendingWaitsReport"]
 __all__ += ["State", "awaited_answers", "functions_prefix", "idempotency_key_of", "parse_wait_number"]
 __all__ += ["ANSWER_TIME_PREFIX", "EXECUTION_TIMEOUT", "FAILED_PREFIX", "HISTORY_PREFIX", "KEPT_KINDS"]
-__all__ += ["VOLUMES_PREFIX"]
+__all__ += ["DELIVERED_ANSWERS_KEY", "REPLY_PREFIX", "VOLUMES_PREFIX"]
 __all__ += ["ORIGIN_PREFIX", "REGISTERED_ORIGIN_PREFIX", "is_execution_timeout"]
 
 FUNCTIONS_QUEUE: Final = "functions"
@@ -117,6 +121,8 @@ HISTORY_PREFIX: Final = "history/"
 FAILED_PREFIX: Final = "failed/"
 ANSWER_TIME_PREFIX: Final = "at-"
 VOLUMES_PREFIX: Final = "volumes/"
+REPLY_PREFIX: Final = "reply/"
+DELIVERED_ANSWERS_KEY: Final = "delivered"
 KEPT_KINDS: Final = (
     VOLUMES_PREFIX,
     DEFINITION_PREFIX,
@@ -129,7 +135,7 @@ KEPT_KINDS: Final = (
 )
 """The records that are kept as long as a function's result."""
 EXECUTION_TIMEOUT: Final = "execution_timeout"
-BUILT_IN_NAMES: Final = ("approve", "ask", "continue_as_new", "expect", "sleep")
+BUILT_IN_NAMES: Final = ("approve", "ask", "checkpoint", "continue_as_new", "expect", "retrying", "sleep")
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
@@ -162,6 +168,7 @@ class PendingWaitsReport:
         until: the time of its next timer, in seconds since the epoch; infinite if there is none.
         rests: True if the function can be suspended.
         warnings: see `Function`. The node adds them.
+        is_checkpoint: True if it has asked to be saved, and to continue at once.
     """
 
     asks: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -171,6 +178,7 @@ class PendingWaitsReport:
     until: float = math.inf
     rests: bool = False
     warnings: Sequence[str] = ()
+    is_checkpoint: bool = False
 
     @classmethod
     def parse(cls, sent: Any) -> PendingWaitsReport:
@@ -183,6 +191,7 @@ class PendingWaitsReport:
                 list(map(str, sent["stays"])),
                 math.inf if sent["until"] is None else float(sent["until"]),
                 bool(sent["rests"]),
+                is_checkpoint=bool(sent.get("checkpoint")),
             )
         except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
             report = None
@@ -380,6 +389,11 @@ class Function(Task):
             waits=self.waits if self.runtime else self.last_wait,
             expires=self.expires and self.expires + max(failed_for, 0.0),
         )
+
+    @property
+    def has_run(self) -> bool:
+        """Whether its code may have had effects. A claim counts, so ask the record from before one's own."""
+        return bool(self.turn or self.begun)
 
     def has_expired(self, now: float) -> bool:
         """Return whether its `execution_timeout` has ended."""

@@ -7,7 +7,9 @@
 - `replica_runner.py` runs the replicas of services. `running_replica.py` stops one, `replica_health.py`
   checks it, and `rollout.py` updates them. `run_record.py` records a ready replica's address under the node's
   lease, outside the account's records.
-- `function_runner.py` runs durable functions, one `function_step.py` at a time.
+- `function_runner.py` runs durable functions, one `function_step.py` at a time. `call_journal.py` stores the
+  replies of a step, `reply_order.py` orders them for a repeated one, and `function_cancellation.py` times the
+  cleanup.
 - `timer_runners.py` adds scheduled jobs, and deletes expired results.
 
 `names.py`, `grants.py` and `secret_store.py` turn stored options into live resources. Work that calls a

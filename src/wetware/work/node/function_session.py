@@ -66,10 +66,13 @@ class Session:
 
     async def import_built_ins(self, names: list[str]) -> None:
         """Import the built-in helpers before the function's source runs, so the source can redefine them."""
-        await self.run(
-            f"from wetware.guest.functions import {', '.join(names)}", timeout=PRACTICALLY_INFINITE_SECONDS
-        )
+        await self.prepare(f"from wetware.guest.functions import {', '.join(names)}")
         self._count = 0
+
+    async def prepare(self, source: str) -> None:
+        """Run a snippet that runs none of the function's code, and takes no number from those that do."""
+        await self.run(source, timeout=PRACTICALLY_INFINITE_SECONDS)
+        self._count -= 1
 
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session, and protect it from eviction until a record in the key-value store refers to it.

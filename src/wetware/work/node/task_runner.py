@@ -36,7 +36,7 @@ from wetware.work.core.waiting import (
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection
+    from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
@@ -148,7 +148,7 @@ class TaskRunner(ABC, Generic[T]):
         return spare
 
     @property
-    def tasks_to_finish(self) -> list[asyncio.Task[None]]:
+    def tasks_to_finish(self) -> Sequence[asyncio.Future[None]]:
         """The running tasks that must finish before a graceful shutdown completes."""
         return []
 

@@ -46,7 +46,7 @@ from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
 from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
+    from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 
     from wetware.kv.client import HeldLease
     from wetware.kv.core.transaction import Committed, Item
@@ -161,6 +161,11 @@ class Worker:
                 _log.exception("the job worker failed and restarts; please report this")
             await asyncio.sleep(RETRY_DELAY_SECONDS)
 
+    @property
+    def is_draining(self) -> bool:
+        """Whether this node has begun to stop."""
+        return self._draining
+
     async def drain(self, seconds: float) -> None:
         """Stop claiming tasks, and wait up to `seconds` for the running jobs to finish and store results."""
         self._draining = True
@@ -181,7 +186,7 @@ class Worker:
                 _log.warning("the node ends unfinished work: give it more time with `cluster.drain(seconds)`")
                 await self.drain(0)
 
-    def _tasks_to_finish(self) -> list[asyncio.Task[None]]:
+    def _tasks_to_finish(self) -> list[asyncio.Future[None]]:
         return [run for runner in self._runners for run in runner.tasks_to_finish]
 
     async def _wait_for_tasks(self, seconds: float) -> None:
@@ -471,6 +476,20 @@ class Worker:
                 return await self._store.get(key)
             except (BrokenError, ClosedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
+
+    async def list_records(self, prefix: str) -> AsyncIterator[Item]:
+        """Yield the records with a prefix, retrying like `read_record`."""
+        last = ""
+        while True:
+            try:
+                async for item in self._store.items(prefix):
+                    if item.key > last:
+                        last = item.key
+                        yield item
+            except (BrokenError, ClosedError):
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
+            else:
+                return
 
     async def write_records(
         self,

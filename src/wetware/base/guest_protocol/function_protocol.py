@@ -1,0 +1,16 @@
+"""What a node and a durable function tell each other, besides answers and the report of waits.
+
+A suspended function keeps its interpreter, and a node of any release may resume it. So each side ignores
+what it does not know, and the meanings here must not change.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+CHECKPOINT_OUTCOME: Final = "checkpoint"
+"""A key among the answers: why the requested checkpoint has failed, or "" if it counts as saved."""
+KEEPS_RETRY_KEYS: Final = "keeps-retry-keys"
+"""A key among the answers: the node gives all attempts of a `retrying` call one idempotency key."""
+MUST_CANCEL_NAME: Final = "cancel.function.invalid"
+"""Resolves, once, if the function must raise its cancellation in place of a blocking request."""
