@@ -274,7 +274,7 @@ def test_function_that_loses_its_node_pays_once(reader, blocks):
     reader.python(program)
     node.kill()
     reader.sh("ww start --detach --data node1; ww kv put app/go yes")
-    assert reader.sh("ww function show pay --wait > /dev/null; ww kv get app/paid").strip() == "again"
+    assert reader.sh("ww function show pay --wait > /dev/null; ww kv get app/paid").strip() == "once"
     assert payments(reader) == ["order 17"]
 
 

@@ -22,19 +22,21 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 WORKER = """
 import contextlib, os, sqlite3, sys, time, wetware
 
-def pay(order, seconds):
+def pay(order, seconds, amount=0):
     os.write(1, b'{"event": "call", "long": %d}\\n' % bool(seconds))
     key = wetware.idempotency_key()
     with contextlib.closing(sqlite3.connect(sys.argv[1], timeout=60)) as db, db:
         if not key or db.execute("INSERT OR IGNORE INTO calls VALUES (?)", [key]).rowcount:
             db.execute("INSERT INTO payments VALUES (?)", [order])
     time.sleep(seconds)  # after the effect, so that a kill causes a duplicate call
+    return time.time_ns()  # another amount each time, which would give the next call another key
 
 wetware.BlockingClient().provide("cluster/pay", pay)
 """
 FUNCTION = """
 async def f(order, seconds):
-    await pay(order + ' deposit', seconds)
+    amount = await pay(order + ' quote', 0)
+    await pay(order + ' deposit', seconds, amount)
     await sleep(2)
     await pay(order, 0)
 """
@@ -51,15 +53,16 @@ class Orders:
         self.submitted = []
         self.payments = []
 
-    async def submit(self, work, seconds=0):
+    async def submit(self, work, seconds=0, **options):
         order = str(next(self.numbers))
         if work is self.jobs:
             await work.add({order: [order, seconds]})
         else:
-            await work.start(FUNCTION, order, seconds, name=order, **GRANT)
-            self.payments.append(f"{order} deposit")
+            await work.start(FUNCTION, order, seconds, name=order, **GRANT, **options)
+            self.payments += [f"{order} quote", f"{order} deposit"]
         self.payments.append(order)
         self.submitted.append((work, order))
+        return order
 
     async def stream(self, stop):
         for turn in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
@@ -88,7 +91,8 @@ async def test_deployment_fails_no_work_and_pays_once(
     stack, stop = contextlib.AsyncExitStack(), asyncio.Event()
 
     def start_node(number):
-        return asyncio.to_thread(fleet.start, "--data", str(tmp_path / f"node{number}"), "--no-multicast")
+        options = "--data", str(tmp_path / f"node{number}"), "--meta", f"number={number}", "--no-multicast"
+        return asyncio.to_thread(fleet.start, *options)
 
     def start_worker():
         command = [sys.executable, "-c", WORKER, str(tmp_path / "shop.db")]
@@ -111,8 +115,14 @@ async def test_deployment_fails_no_work_and_pays_once(
         seen = len(worker.told("call"))
         await until(lambda: any(each["long"] for each in worker.told("call")[seen:]), seconds=PATIENCE)
 
+    async def interrupt_a_deposit(number):
+        """Wait until a function on this node is paying an amount that an earlier call has returned."""
+        order = await orders.submit(orders.functions, long_seconds, where=[f"number={number}"])
+        query = "SELECT 1 FROM payments WHERE name = ?", [f"{order} deposit"]
+        await until(lambda: db.execute(*query).fetchall(), seconds=PATIENCE)
+
     async with stack:
-        db = stack.enter_context(contextlib.closing(sqlite3.connect(tmp_path / "shop.db")))
+        db = stack.enter_context(contextlib.closing(sqlite3.connect(tmp_path / "shop.db", timeout=60)))
         db.executescript("CREATE TABLE calls (key PRIMARY KEY); CREATE TABLE payments (name)")
         nodes = [await start_node(number) for number in range(3)]
         connecting = wetware.connect(runtime=RuntimeDirectory(fleet.folder / "run"), timeout=PATIENCE)
@@ -130,6 +140,7 @@ async def test_deployment_fails_no_work_and_pays_once(
                 await settle()
             for number in range(restarts):
                 await wait_for_long_call(workers[0])
+                await interrupt_a_deposit(number)
                 await end(nodes[number])
                 nodes[number] = await start_node(number)
                 await settle()

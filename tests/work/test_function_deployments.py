@@ -1,6 +1,7 @@
 """Durable functions across a deployment: repeated starts, history, retry, restart, successors, timeouts."""
 
 import asyncio
+import re
 import time
 from dataclasses import replace
 
@@ -193,6 +194,24 @@ async def test_successor_gets_new_arguments_and_code_and_waits_for_space(node, m
     assert (result.value, result.stdout, result.stderr) == (7, "1\n3\n", "")
     assert [each.error for each in result.attempts] == [""] * 5
     assert await functions.start("count", 1, name="f") == "f"
+
+
+@pytest.mark.slow
+async def test_successor_reports_each_accepted_answer_that_it_drops(node):
+    source = """
+async def f(is_first):
+    if is_first:
+        await expect("taken")
+        await expect("go")
+        continue_as_new(False)"""
+    await node.functions.start(source, True, name="f")
+    await suspended(node)
+    for number in 4, 3, 2, 1:
+        await node.functions.answer(f"f/{number}", number)
+    result = await node.functions.wait("f")
+    assert re.findall(r"dropped the accepted answer #(\d)", result.stderr) == ["3", "4"]
+    [warning] = [each.text for each in (await node.functions.details("f")).history if each.kind == "warning"]
+    assert warning.endswith(": #3, #4")
 
 
 @pytest.mark.slow

@@ -1,7 +1,8 @@
-"""Durable functions on a simulated cluster whose nodes die between saving, committing and answering."""
+"""Durable functions on a simulated cluster whose nodes die between calling, saving, committing and answering."""
 
 import asyncio
 import contextlib
+import contextvars
 import random
 from collections import Counter
 from types import SimpleNamespace
@@ -22,7 +23,7 @@ from wetware.work.access import NodeAccess
 from wetware.work.core.functions import RESULT_PREFIX, RESULT_RETENTION_SECONDS
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
-from wetware.work.node import function_runner, function_step, function_step_records
+from wetware.work.node import call_journal, function_runner, function_step, function_step_records
 from wetware.work.node import worker as worker_module
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.worker import Worker
@@ -34,6 +35,16 @@ FUNCTIONS = 6
 WAITS = 4
 EXPECTED_STEP = 3
 """The step that waits for a program instead of a person. Its answer may arrive at any time."""
+CRASH_POINTS = (
+    "before the call",
+    "after its effect",
+    "before the write",
+    "during it",
+    "after it",
+    "delivered",
+)
+"""The points between a call and the function's use of its stored reply."""
+CURRENT_NODE = contextvars.ContextVar("node")
 
 
 class Cluster:
@@ -44,13 +55,17 @@ class Cluster:
         self.saved = {}  # by CID: the name, the step and the answers so far
         self.done = {}  # the side effects, by idempotency key
         self.calls = Counter()
+        self.received = {}  # each reply that a function has received, by its name, step and method
+        self.charges = {}  # the name, the step and the amount, by idempotency key
+        self.crashes = Counter()
+        self.violations = []  # a step would turn a failed assertion into the function's result
 
 
 class Session:
     """A fake interpreter. Its function pays at each step, and waits alternately for an answer and a timer."""
 
-    def __init__(self, cluster, start, next_key):
-        self.cluster, self.start, self.next_key = cluster, start, next_key
+    def __init__(self, cluster, start, next_key, journal):
+        self.cluster, self.start, self.next_key, self.journal = cluster, start, next_key, journal
         self.name, self.step, self.got = cluster.saved.get(start, ("", 0, ()))
 
     async def __aenter__(self):
@@ -81,6 +96,7 @@ class Session:
         if moved:
             self.step += 1
             self.pay()
+            await self.call("charge", await self.call("quote"))
             await asyncio.sleep(self.cluster.chance.expovariate(20))
         if self.step > WAITS:
             return _result({"done": True})
@@ -96,6 +112,39 @@ class Session:
         number = self.next_key("shop", "pay", str(self.step).encode())
         self.cluster.calls[self.name, self.step] += 1
         assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
+
+    async def call(self, method, amount=""):
+        """Call a worker through the journal. It never replies the same twice, and sometimes with an error."""
+        cluster, call = self.cluster, (self.name, self.step, method)
+        key, name = self.journal.keys.next_call("shop", method, f"{self.step} {amount}".encode())
+        cluster.crashes["replayed"] += call in cluster.received
+
+        async def send():
+            await cluster.crash_at("before the call")
+            if call in cluster.received:
+                cluster.violations.append(f"{call} was sent again")
+            if method == "charge":
+                cluster.charges[key] = self.name, self.step, amount
+            await cluster.crash_at("after its effect")
+            reply = str(cluster.chance.random())
+            if cluster.chance.random() < 0.2:
+                raise BrokenError(reply)
+            return {"result": reply.encode()}
+
+        try:
+            reply = (await self.journal.call(name, method, send))["result"].decode()
+        except BrokenError as error:
+            reply = f"error {error}"
+        if cluster.received.setdefault(call, reply) != reply:
+            cluster.violations.append(f"{call} got two different replies")
+        await cluster.crash_at("delivered")
+        return reply
+
+    async def kill(self, _reason):
+        pass
+
+    def last_sleep_source_line(self):
+        return ""
 
     async def import_built_ins(self, _names):
         pass
@@ -113,7 +162,7 @@ def _result(value):
     return Result(stdout_bytes=b"", stderr_bytes=b"", reason=Exited(0), value=value)
 
 
-async def history(seed, monkeypatch):
+async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.02, faults_per_second=4):
     chance, loop = random.Random(seed), asyncio.get_running_loop()
     engine = SimulatedStore(chance, trouble=0.02)
     service = StoreService(lambda: engine)
@@ -125,7 +174,7 @@ async def history(seed, monkeypatch):
     cluster = Cluster(chance)
     cluster.now = lambda: 1e9 + loop.time()
     clock = SimpleNamespace(time=cluster.now)
-    for module in (function_step, function_step_records, function_runner, worker_module):
+    for module in (function_step, function_step_records, function_runner, worker_module, call_journal):
         monkeypatch.setattr(module, "time", clock)
     monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_STEP", 1000)
 
@@ -135,11 +184,11 @@ async def history(seed, monkeypatch):
     monkeypatch.setattr(function_step, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
     monkeypatch.setattr(function_step, "probe_capacity", succeed)
 
-    async def key_maker(_node, _given, _declared, next_key, **_options):
-        return next_key
+    async def key_maker(_node, _given, _declared, next_key, journal, **_options):
+        return next_key, journal
 
     monkeypatch.setattr(function_step, "resolve_spec", key_maker)
-    monkeypatch.setattr(function_step, "Session", lambda _node, keys, start: Session(cluster, start, keys))
+    monkeypatch.setattr(function_step, "Session", lambda _node, keys, start: Session(cluster, start, *keys))
 
     async def release(cid, _account):
         cluster.saved[str(cid)] = None  # resuming from a released state fails the function
@@ -154,21 +203,55 @@ async def history(seed, monkeypatch):
 
         worker = Worker(InternalRecords(service), f"node {number}", [runner])
         worker._random = chance
-        return asyncio.create_task(worker.run())
+        context = contextvars.copy_context()
+        context.run(CURRENT_NODE.set, number)
+        return asyncio.create_task(worker.run(), context=context)
 
     nodes = [node(number) for number in range(NODES)]
+    crashed = []
+
+    def crash_node(which):
+        crashed.append(nodes[which])
+        nodes[which].cancel()
+        nodes[which] = node(which)
+
+    def is_crash_due(point):
+        return point in crash_points and chance.random() < crash_chance
+
+    async def crash_at(point):
+        if is_crash_due(point):
+            cluster.crashes[point] += 1
+            crash_node(CURRENT_NODE.get())
+            await asyncio.Event().wait()
+
+    async def commit_late(transaction):
+        await asyncio.sleep(chance.expovariate(2))
+        with contextlib.suppress(BrokenError):
+            await commit(transaction)
+
+    async def commit_with_crashes(transaction):
+        if not any("/reply/" in key for key in transaction.puts):
+            return await commit(transaction)
+        await crash_at("before the write")
+        if is_crash_due("during it"):  # the write arrives later, perhaps after another node's claim
+            cluster.crashes["during it"] += 1
+            crashed.append(asyncio.create_task(commit_late(transaction)))
+            crash_node(CURRENT_NODE.get())
+            await asyncio.Event().wait()
+        committed = await commit(transaction)
+        await crash_at("after it")
+        return committed
+
+    commit, engine.commit, cluster.crash_at = engine.commit, commit_with_crashes, crash_at
 
     async def disturb():
         while True:
-            await asyncio.sleep(chance.expovariate(4))
+            await asyncio.sleep(chance.expovariate(faults_per_second))
             which = chance.randrange(NODES)
             if chance.random() < 0.5 and engine.leases:  # presumed dead while it is alive
                 await engine.revoke_leases([chance.choice(sorted(engine.leases))])
             else:
-                nodes[which].cancel()
-                with contextlib.suppress(asyncio.CancelledError):
-                    await nodes[which]
-                nodes[which] = node(which)
+                crash_node(which)
 
     answered = {}
 
@@ -198,6 +281,9 @@ async def history(seed, monkeypatch):
     async with asyncio.timeout(36000):
         await asyncio.gather(*map(answer_early, names))
         results = {name: await _until_done(functions.wait, name) for name in names}
+    for name in names:
+        events = (await _until_done(functions.details, name)).history
+        assert [each for each in events if each.kind == "warning"] == []
     for task in others:
         task.cancel()
     await asyncio.wait(others)
@@ -205,11 +291,12 @@ async def history(seed, monkeypatch):
     # Expired results are deleted when the next function runs.
     clock.time = lambda: cluster.now() + RESULT_RETENTION_SECONDS + 1
     calls, done = Counter(cluster.calls), dict(cluster.done)
+    charges, crash_points = list(cluster.charges.values()), ()
     await _until_done(functions.start, refund, "later", name="later")
     await asyncio.sleep(60)
     for task in nodes:
         task.cancel()
-    await asyncio.wait(nodes)
+    await asyncio.wait([*nodes, *crashed])
     records = [item.key for item in engine.keyspace.page("\0work/ada/", "", 1000)[0]]
     assert [key for key in records if "/later" not in key] == []
 
@@ -222,9 +309,12 @@ async def history(seed, monkeypatch):
     # A receiver that deduplicates by idempotency key sees each side effect exactly once.
     assert Counter(done.values()) == dict.fromkeys(calls, 1)
     assert calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
+    assert cluster.violations == []
+    # Each payment has the amount that its function had received, and there is no other.
+    assert sorted(charges) == sorted((*step, cluster.received[*step, "quote"]) for step in calls)
     written = Counter(key for key in engine.written if f"/{RESULT_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
-    return calls, sum("/early/" in key and "/at-" not in key for key in engine.written)
+    return calls, sum("/early/" in key and "/at-" not in key for key in engine.written), cluster.crashes
 
 
 async def refund(name):
@@ -240,9 +330,19 @@ async def _until_done(function, *arguments, **named):
 
 
 def test_simulated_faults_lose_neither_functions_nor_answers(monkeypatch):
-    calls, early_answers = virtual_time.run(history(1, monkeypatch))
+    calls, early_answers, _ = virtual_time.run(history(1, monkeypatch))
     assert early_answers
     assert max(calls.values()) > 1  # some turns were repeated
+
+
+@pytest.mark.parametrize("point", CRASH_POINTS)
+@pytest.mark.seeds(range(50))
+def test_crash_between_a_call_and_its_stored_reply_repeats_no_completed_call(point, seed, monkeypatch):
+    *_, crashes = virtual_time.run(
+        history(seed, monkeypatch, [point], crash_chance=0.2, faults_per_second=0.5)
+    )
+    assert crashes[point]
+    assert crashes["replayed"]
 
 
 @pytest.mark.seeds(range(100, 300))

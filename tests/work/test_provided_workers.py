@@ -305,3 +305,58 @@ async def test_running_worker_names_an_old_node_that_has_joined(cluster, monkeyp
         monkeypatch.setattr("wetware.client.worker.version_of", lambda *_: (0, 3))
         await until(lambda: f"upgrade {cluster.client.node}" in caplog.text)
         assert await call(cluster.client) == "paid"
+
+
+@pytest.mark.slow
+async def test_call_goes_to_the_worker_that_has_its_method(cluster):
+    class Old:
+        def pay(self):
+            return "old"
+
+    class New(Old):
+        def invoice(self):
+            return "new"
+
+    jobs = await cluster.client.jobs("q")
+    await jobs.use("{await getattr(pay, item)() for _ in range(30)}.pop()", **GRANT)
+    async with worker(cluster.client, Old()), worker(cluster.client, New()):
+        await jobs.add(["invoice", "unknown"])
+        assert (await jobs.result("invoice", wait=PATIENCE)).value == "new"
+        assert "there is no method 'unknown'" in (await jobs.result("unknown", wait=PATIENCE)).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cluster", [2], indirect=True)
+async def test_worker_that_abandoned_calls_have_blocked_gets_calls_only_if_it_is_alone(
+    cluster, monkeypatch, caplog
+):
+    monkeypatch.setattr("wetware.client.worker.CHECK_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr("wetware.services.capstore.server.SWEEP_INTERVAL_SECONDS", 0.1)
+    client, began, finish = cluster.client, threading.Event(), threading.Event()
+    [store] = [each.node.guests.cap_store for each in cluster.clusters if each.me != client.node]
+    names = store.shared_names_for(NAME)
+
+    def hang():
+        began.set()
+        finish.wait(PATIENCE)
+        return "blocked"
+
+    def silent_entries():
+        return list(filter(names.is_silent, store.workers_of(NAME)))
+
+    async with worker(client, wetware.exported(hang, call_in="thread", max_concurrent_calls=1)):
+        try:
+            abandoned = asyncio.create_task(call(client))
+            await until(began.is_set)
+            abandoned.cancel()
+            await until(lambda: "1 calls that their callers have abandoned" in caplog.text)
+            [blocked] = await until(silent_entries)
+            assert store.ranked_providers(NAME) == [blocked]
+            async with worker(client, lambda: "free"):
+                await until(lambda: len(store.workers_of(NAME)) == 2 and silent_entries() == [blocked])
+                assert {store.ranked_providers(NAME)[-1] for _ in range(30)} == {blocked}
+                assert await call(client) == "free"
+        finally:
+            finish.set()
+        await until(lambda: not silent_entries())
+        assert await call(client) == "blocked"

@@ -80,6 +80,9 @@ class Session:
     async def __aexit__(self, *_error):
         pass
 
+    async def kill(self, _reason):
+        pass
+
     async def import_built_ins(self, _names):
         pass
 

@@ -2,10 +2,11 @@
 
     work/ACCOUNT/functions/reply/KEY/ID/CALL    a `JournalEntry`, a newline, and the `Reply` if it is small
 
-`CALL` is the call's key in the sequence of `call_keys.py`. Nodes of 0.4.0 ignore these records, and so may
+`CALL` is the name of a `CountedCall` (`call_keys.py`). Nodes of 0.4.0 ignore these records, and so may
 leave them behind. Invariants:
 
 1. An entry belongs to one execution, and to the step that wrote it or a later one that continues its keys.
+   It is void once a saved state has passed its call, although it is deleted only afterwards.
 2. An entry that is older than the function's record is void. `retry` creates that record again, so a retried
    function calls again, even if the failure could not delete the journal.
 3. The account can write these records, so a damaged one counts as missing.

@@ -20,7 +20,7 @@ import struct
 from collections import Counter
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LimitError
 from wetware.work.core.functions import idempotency_key_of
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.work.core.functions import PendingWaitsReport
     from wetware.work.core.records import AttemptHistory, RecordKey
 
-__all__ = ["CARRIED_KEYS_META_ENTRY", "CARRIED_KEYS_PREFIX", "CallKeys", "interrupted_seconds"]
+__all__ = ["CARRIED_KEYS_META_ENTRY", "CARRIED_KEYS_PREFIX", "CallKeys", "CountedCall", "interrupted_seconds"]
 
 CARRIED_KEYS_META_ENTRY: Final = "ww.keys=1"
 """Nodes of 0.2.0 carry keys only while all members announce this."""
@@ -57,6 +57,13 @@ class CarriedKeys(Record):
     step: int = 0
     seconds: float = 0.0
     counts: bytes = b""
+
+
+class CountedCall(NamedTuple):
+    """A call's idempotency key, and its name in a journal, which also has its place in the sequence."""
+
+    key: str
+    name: str
 
 
 def interrupted_seconds(runs: AttemptHistory) -> float:
@@ -106,15 +113,27 @@ class CallKeys:
 
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
         """Count a call, and return its key. `arguments` is a hash."""
+        return self.next_call(name, method, arguments).key
+
+    def has_counted(self, name: str) -> bool:
+        """Return whether this sequence has passed the call with this `CountedCall.name`."""
+        with contextlib.suppress(ValueError):  # the account can write any name
+            _, call, repeated = name.split("-")
+            return self._counts[bytes.fromhex(call)] > int(repeated)
+        return False
+
+    def next_call(self, name: str, method: str, arguments: bytes) -> CountedCall:
+        """Like `next_key`, for a call that passes a journal."""
         first = idempotency_key_of(self._identity, self._step, name, method, arguments, 0)
         call = bytes.fromhex(first)[:8]
         if call not in self._counts and len(self._counts) >= MAX_COUNTED_CALLS:
             call = b""
         repeated = self._counts[call]
         self._counts[call] += 1
-        if not repeated:
-            return first
-        return idempotency_key_of(self._identity, self._step, name, method, arguments, repeated)
+        key = first
+        if repeated:
+            key = idempotency_key_of(self._identity, self._step, name, method, arguments, repeated)
+        return CountedCall(key, f"{key}-{call.hex()}-{repeated}")
 
     def carried_over(self, report: PendingWaitsReport, now: float) -> bytes | None:
         """Return the record with which the next step continues these keys, or None if it starts afresh.

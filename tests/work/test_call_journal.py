@@ -1,0 +1,255 @@
+"""A repeated turn of a durable function gets the stored replies of its calls."""
+
+import asyncio
+import json
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from interrupted_functions import function_node
+from memory_cluster import WAIT_SECONDS
+from waiting import until
+
+from wetware.cli.work.function_details import details_json
+from wetware.cluster.core.policy import Policy
+from wetware.errors import LocalError
+from wetware.kv.client import Store
+from wetware.kv.core.transaction import Item
+from wetware.work.core.call_journal import JournalEntry, Reply
+from wetware.work.functions import _generated_name
+from wetware.work.node import call_journal, function_runner
+
+pytestmark = PYTHON_GUESTS
+
+
+@pytest.fixture
+async def rig(tmp_path):
+    async with function_node(tmp_path) as rig:
+        yield rig
+
+
+def test_reply_survives_encoding_and_a_damaged_one_is_refused():
+    reply = Reply(b'"\n"', "ValueError", "nö\n", 2, "details")
+    assert Reply.read(reply.content()) == reply
+    for damaged in b"", reply.content()[:20], reply.content().replace("ö".encode(), b"\xff\xff"):
+        with pytest.raises(LocalError, match="damaged"):
+            Reply.read(damaged)
+
+
+def test_entry_is_void_if_it_is_damaged_or_of_another_turn_or_from_before_a_retry():
+    def read(content, version=6):
+        return JournalEntry.of(Item("key", content, version, version, 0), created=5, turns=range(2, 4))
+
+    entry = JournalEntry("app.do", turn=2)
+    assert read(entry.content() + b"\nreply") == entry
+    assert read(entry.content(), version=4) is None
+    for void in (
+        JournalEntry(turn=1),
+        JournalEntry(turn=4),
+        JournalEntry(turn=2, abandoned_after=float("nan")),
+    ):
+        assert read(void.content()) is None
+    assert read(b"[" * 100_000) is None
+
+
+def test_generated_name_is_repeated_only_for_the_same_key():
+    names = [_generated_name("x" * 200, key) for key in ("a", "a", "b", "", "")]
+    assert [names.index(each) for each in names] == [0, 0, 2, 3, 4]
+    assert {len(each) for each in names} == {100}
+
+
+EVERY_KIND = """
+async def f():
+    seen = [await app.do("small"), await app.do("large", 200_000)]
+    for call in lambda: app.fail("refused", final=True), lambda: absent():
+        try:
+            await call()
+        except Exception as error:
+            seen.append(type(error).__name__)
+    seen.append(await state.commit(expect={"once": 0}, put={"once": "secret value"}))
+    seen.append(await jobs.add(["job"]))
+    seen.append(await functions.start("child"))
+    await app.do(repr(seen))
+    await app.gate()
+    await expect()
+    return seen
+"""
+
+
+@pytest.mark.slow
+async def test_repeated_turn_gets_the_same_replies_errors_and_children(rig, monkeypatch):
+    node, functions = rig.node, rig.functions
+    await functions.register("def child(): pass")
+    granted = {"absent": "cluster/absent", "state": node.store.narrowed("app/"), "functions": functions}
+    await rig.start(EVERY_KIND, capabilities={**granted, "jobs": await node.jobs("q")}, call_timeout=0.1)
+    await rig.reached(lambda: rig.app.gates[""])
+    assert max(len(item.value) for item in await rig.stored("reply/") if b"blob" in item.value) < 500
+
+    shown = details_json(await functions.details("f"))["calls"]
+    assert [(each["call"], each["raised"]) for each in shown] == [
+        *[("app.do", ""), ("app.do", ""), ("app.fail", "ValueError"), ("absent", "RemoteError")],
+        *[("state.commit", ""), ("jobs.add", ""), ("functions.start", ""), ("app.do", "")],
+    ]
+    assert "secret" not in json.dumps(shown)
+    listed, items = [], Store.items
+    with monkeypatch.context() as patch:
+        patch.setattr(Store, "items", lambda store, prefix="": listed.append(prefix) or items(store, prefix))
+        assert await functions.state("f") in [each async for each in functions.states()]
+    assert listed
+    assert not any("reply/f/".startswith(prefix) for prefix in listed)
+
+    await node.cap_store.set("cluster/absent", lambda: rig.app.do("no longer absent"))
+    await rig.interrupt()
+    await until(lambda: functions.state("f"), lambda state: state.asks and state.state == "waiting")
+    await functions.answer("f/1")
+    seen = await rig.value()
+    assert rig.app.calls == ["small", "large", "refused", repr(seen)]
+    assert seen[2:6] == ["ValueError", "FailedError", True, 1]
+    assert {each.name async for each in functions.states()} == {"f", seen[6]}
+    assert await rig.warnings() == []
+    await until(lambda: rig.stored("reply/"), lambda items: not items)
+
+
+@pytest.mark.slow
+async def test_child_is_started_once_even_if_the_reply_to_its_start_was_not_stored(rig, monkeypatch):
+    monkeypatch.setattr(call_journal, "MAX_JOURNAL_ENTRIES", 0)
+    await rig.functions.register("def child(): pass")
+    source = "async def f():\n  names = [await functions.start('child') for _ in 'ab']\n  await app.gate()\n  return names"
+    await rig.start(source, capabilities={"functions": rig.functions})
+    await rig.interrupt_at_gate()
+    names = await rig.value()
+    assert sorted([each.name async for each in rig.functions.states()]) == sorted({"f", *names})
+    assert len(set(names)) == 2
+    assert "journal is full" in (await rig.warnings())[0]
+
+
+CONCURRENT = """
+import asyncio
+
+async def f():
+    order = []
+    async def call(name, work):
+        await work
+        order.append(name)
+    slow = asyncio.create_task(call("slow", app.slow("slow")))
+    await asyncio.create_task(call("fast", app.do("fast")))
+    await app.let_go()
+    await slow
+    hanging = asyncio.create_task(app.gate("abandoned"))
+    await app.do("meanwhile")
+    await asyncio.wait([hanging], timeout=0.3)
+    order.append(hanging.cancel())
+    await app.do(repr(order))
+    await app.gate()
+    return order
+"""
+
+
+@pytest.mark.slow
+async def test_repeated_turn_gets_its_replies_in_order_and_none_for_an_abandoned_call(rig, monkeypatch):
+    monkeypatch.setattr(call_journal, "ABANDON_MARGIN_SECONDS", WAIT_SECONDS)
+    monkeypatch.setattr("wetware.work.node.reply_order.ORDER_TIMEOUT_SECONDS", WAIT_SECONDS)
+    await rig.start(CONCURRENT)
+    await until(lambda: rig.stored("reply/"), lambda items: any(b"abandoned" in each.value for each in items))
+    await rig.interrupt_at_gate()
+    assert await rig.value() == ["fast", "slow", True]
+    assert sorted(rig.app.calls) == ["['fast', 'slow', True]", "fast", "meanwhile", "slow"]
+    assert rig.app.gates["abandoned"] == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("remedy", ["pass", "await checkpoint()"])
+async def test_history_names_the_remedy_if_a_repeated_turn_makes_other_calls(rig, remedy, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.reply_order.ORDER_TIMEOUT_SECONDS", 0.01)
+    calls = "await app.do(order); await app.do('same'); await app.gate()"
+    await rig.start(f"async def f(): import uuid; order = uuid.uuid4().hex; {remedy}; {calls}")
+    await rig.interrupt_at_gate()
+    await rig.value()
+    assert rig.app.calls.count("same") == 1
+    if remedy == "pass":
+        [warning] = await rig.warnings()
+        assert "skipped 1 completed (first app.do): use `await checkpoint()`" in warning
+    else:
+        assert (len(rig.app.calls), await rig.warnings()) == (2, [])
+
+
+HANDLES = """
+async def f():
+    for _ in range(2):
+        assert [row async for row in await app.rows()] == [1]
+    await app.gate()
+"""
+
+
+@pytest.mark.slow
+async def test_call_with_handles_is_sent_again_and_the_history_says_so(rig):
+    await rig.start(HANDLES)
+    await rig.reached(lambda: rig.app.gates[""])
+    assert await rig.warnings() == ["app.rows has handles, so a repeated turn sends it again"]
+    await rig.interrupt()
+    await rig.value()
+    assert rig.app.calls == ["rows"] * 4
+
+
+@pytest.mark.slow
+async def test_reply_over_the_quota_is_delivered_without_the_journal(tmp_path):
+    policy = Policy.parse('[login]\npolicy = "allow"\ngrant = "all"\nlimits = { jobs = "16KiB" }')
+    async with function_node(tmp_path, policy=policy) as rig:
+        await rig.start("async def f(): await app.do('small'); await app.do('big', 10_000); await app.gate()")
+        await rig.interrupt_at_gate()
+        await rig.value()
+        assert rig.app.calls == ["small", "big", "big"]
+        assert "exceeds its quota" in (warning := (await rig.warnings())[0])
+        assert warning.startswith("the reply of app.do was not stored")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_left_behind", [False, True])
+async def test_retry_calls_again_with_the_same_keys(rig, monkeypatch, is_left_behind):
+    if is_left_behind:  # as by a crash after the failure, or by a node of 0.4.0
+        monkeypatch.setattr(call_journal.CallJournal, "delete", lambda *_, **__: asyncio.sleep(0))
+    await rig.start("async def f(): await app.do('first'); return await app.fail('second')")
+    assert not (await rig.functions.wait("f")).ok
+    await until(lambda: rig.stored("reply/"), lambda items: len(items) == 2 * is_left_behind)
+    await rig.functions.retry("f")
+    assert await rig.value() == "done"
+    assert rig.app.calls == ["first", "second"] * 2
+    assert rig.app.keys[:2] == rig.app.keys[2:]
+
+
+@pytest.mark.slow
+async def test_journal_goes_with_a_restart_and_after_an_older_client_has_removed_its_function(
+    rig, monkeypatch
+):
+    monkeypatch.setattr(function_runner, "SWEEP_INTERVAL_SECONDS", 0)
+    await rig.start("async def f(): await app.do('once'); await app.slow('never')")
+    await rig.reached(lambda: len(rig.app.calls) == 2)
+    await rig.functions.restart("f")
+    await rig.reached(lambda: len(rig.app.calls) == 4)
+    assert len(set(rig.app.keys)) == 4
+    assert len(await rig.stored("reply/")) == 1
+    await rig.records.delete(*[item.key for item in await rig.stored("") if "/reply/" not in item.key])
+    await rig.functions.wait(await rig.functions.start("def other(): pass"))
+    assert await rig.stored("reply/") == []
+
+
+@pytest.mark.slow
+async def test_stopping_node_lets_a_call_finish_and_starts_no_other(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.worker.LAST_WRITES_SECONDS", WAIT_SECONDS)
+    source = """
+async def f():
+    import asyncio
+    waiting = asyncio.create_task(absent())
+    return await app.slow("first"), await app.do("second"), await waiting"""
+    async with function_node(tmp_path) as rig:
+        app = rig.app
+        await rig.start(source, capabilities={"absent": "cluster/absent"}, call_timeout=None)
+        await rig.reached(lambda: app.calls)
+        stopping = asyncio.create_task(rig.cluster.drain(2 * WAIT_SECONDS))
+        await until(lambda: rig.node.guests.cap_store.is_stopping)
+        app.release.set()
+        await stopping
+        assert app.calls == ["first"]
+    async with function_node(tmp_path, app) as rig:
+        await rig.node.cap_store.set("cluster/absent", lambda: "third")
+        assert (await rig.value())[::2] == ["first", "third"]
+        assert app.calls == ["first", "second"]
