@@ -127,7 +127,7 @@ def answer_request(reader, text, answer):
 
 @pytest.mark.recipe("guides/functions.md")
 def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(reader, blocks):
-    first, refund, worker_block, bill = blocks
+    first, refund, worker_block, subscribe, bill = blocks
     type_first_commands(reader, "guides/functions.md")
     worker = start_program(reader, "worker.py", worker_block.code)
     more = """
@@ -177,6 +177,11 @@ def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(r
         "charged Bob for month 2",
     ]
     assert worker.output.splitlines() == effects
+
+    assert reader.python(joined(first, subscribe, 'print(client.functions.wait("eve").ok)')).endswith(
+        "True\n"
+    )
+    worker.wait_for("charged Eve for month")
 
 
 def payments(reader):

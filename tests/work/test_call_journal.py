@@ -5,13 +5,15 @@ import json
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from interrupted_functions import function_node
+from interrupted_functions import App, function_node
 from memory_cluster import WAIT_SECONDS
+from tenant_cluster import tenant_cluster
 from waiting import until
 
+import wetware
 from wetware.cli.work.function_details import details_json
 from wetware.cluster.core.policy import Policy
-from wetware.errors import LocalError
+from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Item
 from wetware.work.core.call_journal import JournalEntry, Reply
@@ -113,7 +115,11 @@ async def test_repeated_turn_gets_the_same_replies_errors_and_children(rig, monk
 async def test_child_is_started_once_even_if_the_reply_to_its_start_was_not_stored(rig, monkeypatch):
     monkeypatch.setattr(call_journal, "MAX_JOURNAL_ENTRIES", 0)
     await rig.functions.register("def child(): pass")
-    source = "async def f():\n  names = [await functions.start('child') for _ in 'ab']\n  await app.gate()\n  return names"
+    source = """
+async def f():
+    names = [await functions.start("child") for _ in range(2)]
+    await app.gate()
+    return names"""
     await rig.start(source, capabilities={"functions": rig.functions})
     await rig.interrupt_at_gate()
     names = await rig.value()
@@ -200,6 +206,35 @@ async def test_reply_over_the_quota_is_delivered_without_the_journal(tmp_path):
         assert rig.app.calls == ["small", "big", "big"]
         assert "exceeds its quota" in (warning := (await rig.warnings())[0])
         assert warning.startswith("the reply of app.do was not stored")
+
+
+@pytest.mark.slow
+async def test_stored_reply_is_hidden_from_other_accounts(tmp_path):
+    grant = 'grant = ["exec", "capStore", "blobs", "jobs", "store"]'
+    async with tenant_cluster(tmp_path, ada=grant, bob=grant) as cluster:
+        node, app = cluster.clusters[0].node, App()
+        await node.cap_store.set("cluster/app", wetware.exported(app))
+        records = Store(node.guests.store.service.internal_handle(""))
+        ada, bob = [await cluster.login(name) for name in ("ada", "bob")]
+        source = "async def f(who): reply = await app.do(who, 50_000); await app.gate(who); return reply"
+        entries = []
+        for who, account in ("ada", ada), ("bob", bob):
+            await account.client.functions.start(source, who, name="f", capabilities={"app": "cluster/app"})
+            await until(lambda who=who: app.gates[who])
+            entries += [
+                it async for it in records.items("work/") if "/reply/" in it.key and it not in entries
+            ]
+        own, forged = entries
+        cid = JournalEntry.read(own.value).blob
+        secret = Reply.read(await ada.blobs.read(cid)).result.decode()
+        with pytest.raises(RemoteError):
+            await bob.blobs.read(cid)
+
+        holders = [item.key async for item in records.items("holder/")]
+        await records.commit(put={forged.key: own.value}, delete=holders)
+        assert (await ada.client.functions.wait("f")).value in secret
+        assert (await bob.client.functions.wait("f")).value not in secret
+        assert app.calls == ["ada", "bob", "bob"]
 
 
 @pytest.mark.slow

@@ -63,7 +63,8 @@ POOLED = """
 import asyncio, http.client
 
 async def f(port, secure_port):
-    clients = [http.client.HTTPConnection("plain.test", port), http.client.HTTPSConnection("secure.test", secure_port)]
+    clients = [http.client.HTTPConnection("plain.test", port)]
+    clients.append(http.client.HTTPSConnection("secure.test", secure_port))
     reader, writer = await asyncio.open_connection("plain.test", port)
     for step in "012":
         for client in clients:

@@ -1,4 +1,4 @@
-"""Durable functions on a simulated cluster whose nodes die between calling, saving, committing and answering."""
+"""Durable functions on a simulated cluster whose nodes die between calling, saving and answering."""
 
 import asyncio
 import contextlib

@@ -105,7 +105,9 @@ class NamedWorker:
             target = exported(offered_capability(target), call_in="thread")
         self._threads: WatchedThreads | None = None
         if isinstance(target, ExportedObject) and target.threads is not None:
-            target.threads = self._threads = WatchedThreads(target.threads)
+            if not isinstance(target.threads, WatchedThreads):  # an object can serve several names
+                target.threads = WatchedThreads(target.threads)
+            self._threads = target.threads
         self._is_blocked = False
         self._client = client
         self._name = name

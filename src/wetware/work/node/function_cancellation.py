@@ -32,8 +32,10 @@ __all__ = ["CATCH_UP_SNIPPET", "Cancellation", "Phase"]
 # A blocking request keeps the event loop from running, so no snippet could cancel the function there. This is
 # source, and not part of the guest's SDK, because a suspended function keeps the SDK of its release.
 _CANCEL_AT_BLOCKING_REQUEST: Final = f"""
-import _socket, asyncio, socket
-from wetware.guest import functions, threads
+import _socket, _thread, asyncio, socket
+from wetware.guest import functions
+
+main_thread = _thread.get_ident()
 
 def must_cancel():
     try:
@@ -43,7 +45,7 @@ def must_cancel():
 
 def guard(name, method):
     def guarded(self, *arguments):
-        if self.gettimeout() != 0 and threads.is_main() and must_cancel():
+        if self.gettimeout() != 0 and _thread.get_ident() == main_thread and must_cancel():
             if (task := functions._mine().task) is not asyncio.current_task():
                 task.cancel()
             raise asyncio.CancelledError
