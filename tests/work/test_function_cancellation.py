@@ -117,6 +117,7 @@ async def test_turn_that_catches_up_sends_no_request_but_its_cleanup_does(
         await rig.interrupt(cancel=True)
         result = await rig.functions.wait("f")
         assert (result.reason, actions(rig.app)) == (Killed(), ["book", "undo"]), result
+        assert "guarded" not in result.stderr
     assert [each.target for each in web.asked if each.target != "/first"] == ["/pay", "/refund"]
 
 

@@ -393,12 +393,19 @@ class CapStoreServer(VersionedStore_Server):
             return []
         return [each.removeprefix(self._prefix) for each in self._store.ranked_providers(self._prefix + name)]
 
-    async def look_up(self, name: str, *, for_call: bool = False) -> tuple[Client, int]:
-        """Return a name's capability, and its version, which is 0 for a worker's. See `SharedNames.fetch`."""
+    async def look_up(
+        self, name: str, *, for_call: bool = False, any_worker: bool = False
+    ) -> tuple[Client, int]:
+        """Return a name's capability, and its version, which is 0 for a worker's.
+
+        For `for_call`, see `SharedNames.fetch`. With `any_worker`, a worker that this node knows is returned
+        without a read of the key-value store. If it has just left, it refuses the call without running it.
+        """
         self._check_read_access()
         store, name = self._store, self._prefix + name
         shared = store.shared_names_for(name)
-        if shared is not None:
+        has_known_worker = any_worker and not store.table.version(name) and store.providers_of(name)
+        if shared is not None and not has_known_worker:
             with contextlib.suppress(BrokenError):  # without a quorum, fall back to the local state
                 await shared.refresh(name)
         entry = next(iter(store.ranked_providers(name)), name)

@@ -55,7 +55,11 @@ def guard(name, method):
 for name in "connect", "connect_ex", "send", "sendall":
     guard(name, getattr(socket.socket, name))
 """
-CATCH_UP_SNIPPET: Final = f"__import__('builtins').exec({_CANCEL_AT_BLOCKING_REQUEST!r}, {{}})"
+# The function's globals may shadow any built-in. The file name keeps these frames out of its tracebacks.
+CATCH_UP_SNIPPET: Final = (
+    "(lambda builtins, source: builtins.exec(builtins.compile(source, 'wetware/catch_up', 'exec'), {}))"
+    f"(__import__('builtins'), {_CANCEL_AT_BLOCKING_REQUEST!r})"
+)
 
 
 class Phase(Enum):
