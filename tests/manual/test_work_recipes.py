@@ -178,9 +178,8 @@ def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(r
     ]
     assert worker.output.splitlines() == effects
 
-    assert reader.python(joined(first, subscribe, 'print(client.functions.wait("eve").ok)')).endswith(
-        "True\n"
-    )
+    connecting = "import wetware\nclient = wetware.BlockingClient()"
+    assert reader.python(joined(connecting, subscribe, 'print(client.functions.wait("eve").ok)')) == "True\n"
     worker.wait_for("charged Eve for month")
 
 

@@ -16,6 +16,7 @@ from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Item
+from wetware.process.reasons import Shutdown
 from wetware.work.core.call_journal import JournalEntry, Reply
 from wetware.work.functions import _generated_name
 from wetware.work.node import call_journal, function_runner
@@ -288,3 +289,37 @@ async def f():
         await rig.node.cap_store.set("cluster/absent", lambda: "third")
         assert (await rig.value())[::2] == ["first", "third"]
         assert app.calls == ["first", "second"]
+
+
+@pytest.mark.slow
+async def test_stopping_node_hands_over_a_function_instead_of_letting_its_held_call_time_out(rig):
+    source = """
+async def f():
+    import asyncio
+    await app.gate("passed")
+    try:
+        await asyncio.wait_for(app.do("held"), 0.01)
+    except TimeoutError:
+        return "failed"
+"""
+    proceed = asyncio.Event()
+
+    async def gate(_name):
+        rig.app.gates["passed"] += 1
+        await proceed.wait()
+
+    rig.app.gate = gate
+    await rig.node.cap_store.set("cluster/app", wetware.exported(rig.app))
+    await rig.functions.start(
+        "async def other(): await app.slow('long')", capabilities={"app": "cluster/app"}
+    )
+    await rig.start(source)
+    await rig.reached(lambda: rig.app.calls and rig.app.gates["passed"])
+    stopping = asyncio.create_task(rig.cluster.drain(2 * WAIT_SECONDS))
+    await until(lambda: rig.node.guests.cap_store.is_stopping)
+    proceed.set()
+    details = await until(lambda: rig.functions.details("f"), lambda found: found.history[-1].kind == "turn")
+    assert (details.history[-1].text, stopping.done()) == (f"turn 1: {Shutdown()}", False)
+    rig.app.release.set()
+    await stopping
+    assert rig.app.calls == ["long"]
