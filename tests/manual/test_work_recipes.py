@@ -127,7 +127,7 @@ def answer_request(reader, text, answer):
 
 @pytest.mark.recipe("guides/functions.md")
 def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(reader, blocks):
-    first, refund, worker_block, bill = blocks
+    first, refund, worker_block, subscribe, bill = blocks
     type_first_commands(reader, "guides/functions.md")
     worker = start_program(reader, "worker.py", worker_block.code)
     more = """
@@ -177,6 +177,10 @@ def test_functions_wait_for_answers_and_approvals_and_a_successor_gets_the_fix(r
         "charged Bob for month 2",
     ]
     assert worker.output.splitlines() == effects
+
+    connecting = "import wetware\nclient = wetware.BlockingClient()"
+    assert reader.python(joined(connecting, subscribe, 'print(client.functions.wait("eve").ok)')) == "True\n"
+    worker.wait_for("charged Eve for month")
 
 
 def payments(reader):
@@ -274,7 +278,7 @@ def test_function_that_loses_its_node_pays_once(reader, blocks):
     reader.python(program)
     node.kill()
     reader.sh("ww start --detach --data node1; ww kv put app/go yes")
-    assert reader.sh("ww function show pay --wait > /dev/null; ww kv get app/paid").strip() == "again"
+    assert reader.sh("ww function show pay --wait > /dev/null; ww kv get app/paid").strip() == "once"
     assert payments(reader) == ["order 17"]
 
 
