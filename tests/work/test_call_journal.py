@@ -129,6 +129,21 @@ async def f():
     assert "journal is full" in (await rig.warnings())[0]
 
 
+@pytest.mark.slow
+async def test_retry_starts_a_new_child_in_place_of_the_one_that_has_failed(rig):
+    await rig.functions.register("def child(): raise ValueError")
+    source = """
+async def f():
+    child = await functions.wait(await functions.start("child"))
+    assert child["ok"]
+    return child["value"]"""
+    await rig.start(source, capabilities={"functions": rig.functions})
+    assert not (await rig.functions.wait("f")).ok
+    await rig.functions.register("def child(): return 7")
+    await rig.functions.retry("f")
+    assert await rig.value() == 7
+
+
 CONCURRENT = """
 import asyncio
 

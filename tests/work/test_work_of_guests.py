@@ -124,7 +124,7 @@ async def test_service_uses_its_store_through_both_interfaces_but_cannot_adminis
     assert b"does not permit" in items["refused/status"]
 
 
-async def test_job_and_function_use_host_store_within_their_prefix(node):
+async def test_job_uses_host_store_within_its_prefix_and_a_function_is_sent_to_its_journaled_variable(node):
     source = """
 async def write(key):
     from wetware.guest import connect
@@ -138,8 +138,8 @@ async def write(key):
     await jobs.add(["job"])
     await node.functions.start(source, "function", name="write", capabilities=given)
     assert [done.value async for done in jobs.results()] == [b"1"]
-    assert (await node.functions.wait("write")).value == b"1"
-    assert [item.key async for item in node.store.items()] == ["app/function", "app/job"]
+    assert "as in `await store.put(key, value)`" in (await node.functions.wait("write")).stderr
+    assert [item.key async for item in node.store.items()] == ["app/job"]
 
 
 async def test_guest_cannot_submit_new_code_through_a_capability_for_jobs_services_or_functions(node):

@@ -27,7 +27,6 @@ from wetware.base.versions import OutdatedNodesError, Version
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import Server
-from wetware.client.worker_threads import WatchedThreads
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import version_of
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
@@ -103,11 +102,7 @@ class NamedWorker:
             raise LocalError(f"a worker needs a cluster-wide name, not {name!r}: use 'cluster/{name}'")
         if not isinstance(target, Client | Server):  # a method that blocked the loop would lose the entry
             target = exported(offered_capability(target), call_in="thread")
-        self._threads: WatchedThreads | None = None
-        if isinstance(target, ExportedObject) and target.threads is not None:
-            if not isinstance(target.threads, WatchedThreads):  # an object can serve several names
-                target.threads = WatchedThreads(target.threads)
-            self._threads = target.threads
+        self._threads = target.threads if isinstance(target, ExportedObject) else None
         self._is_blocked = False
         self._client = client
         self._name = name

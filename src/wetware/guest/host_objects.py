@@ -163,7 +163,7 @@ async def call_with_number(
     """Make an encoded call with the field `number` (`host_object.capnp`), which a direct call lacks."""
     if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
         return ACTIVE_RELAYS[0].run(call_with_number(what, method, arguments, number, conventions))
-    async with _using_connection():
+    async with _using_connection(len(arguments)):
         callee = HostObject(hook_of(await resolve_granted_object(what)))
         reply = await callee.call(method=method, arguments=arguments, number=number)
     return await outcome_of(reply, method, conventions)

@@ -44,6 +44,12 @@ class ThreadCaller:
 
         self._pool = ThreadPoolExecutor(max_threads, "wetware-exported")
         self._slots = asyncio.Semaphore(max_threads)
+        self._abandoned: set[asyncio.Future[tuple[object, Exception | None]]] = set()
+
+    @property
+    def blocking_calls(self) -> int:
+        """The number of cancelled calls that still run, as Python cannot stop a thread; 0 if one is free."""
+        return len(self._abandoned) if self._slots.locked() else 0
 
     async def call(self, function: Callable[[], object], charge: ExitStack) -> object:
         """Return a function's result, which may be awaitable. If cancelled, leave `charge` to its thread."""
@@ -65,6 +71,8 @@ class ThreadCaller:
         except asyncio.CancelledError:
             kept = charge.pop_all()
             running.add_done_callback(lambda _: kept.close())
+            self._abandoned.add(running)
+            running.add_done_callback(self._abandoned.discard)
             raise
         if error is not None:
             raise error
