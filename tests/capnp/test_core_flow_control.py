@@ -16,9 +16,10 @@ from waiting import until
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import transport
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE
-from wetware.capnp.rpc.core.flow_control import BYTES_STALL_SECONDS, CALLS_STALL_SECONDS, REPORT_SECONDS
+from wetware.capnp.rpc.core.flow_control import REPORT_SECONDS
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import DeferredContent
+from wetware.capnp.rpc.core.room import BYTES_STALL_SECONDS, CALLS_STALL_SECONDS
 from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError, OverloadedError
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.rpc.transport import Options
@@ -80,7 +81,7 @@ class Chain:
 
 
 NODE = Limits(calls_in=40, calls_out=32, call_bytes_in=150_000, call_bytes_out=100_000)
-GUEST = Limits(questions=7, shares_calls=False, shares_bytes=False)
+GUEST = Limits(questions=7, shares_room=False)
 
 
 @pytest.mark.parametrize("padding", [0, 10_000])
@@ -178,14 +179,26 @@ def test_large_calls_that_wait_for_each_other_get_the_room_up_to_the_hard_limit(
     _counted = [call(chain.targets[1]) for _ in range(4)]
     answers = [call(chain.targets[0], "x" * 30_000) for _ in range(6)]
     chain.settle()
-    for _ in range(2 * BYTES_STALL_SECONDS - 1):
+    for _ in range(2 * (CALLS_STALL_SECONDS + BYTES_STALL_SECONDS) - 1):
         call(chain.targets[1]).cancel()  # which frees no bytes, and so must not restart the timer
         chain.wait(1)
-    assert len(chain.receivers[0].inbox) == 3
+    assert len(chain.receivers[0].inbox) == 4  # the last one since the first stall
+    assert not any(answer.done for answer in answers)
     chain.wait(1)
     assert "none has ended for 30 s" in str(answers[-1].failure)
     assert [type(answer.failure) for answer in answers] == [type(None)] * 4 + [OverloadedError] * 2
     assert len(chain.receivers[0].inbox) == 4
+
+
+def test_patient_calls_never_fail_and_leave_room_for_other_capabilities():
+    chain = Chain(2, near=Limits(calls_out=64, patient_interface=INTERFACE))
+    answers = [call(chain.targets[0]) for _ in range(100)]
+    chain.wait(100)
+    assert len(chain.receivers[0].inbox) == 62
+    call(chain.targets[1], "wakes them")
+    assert chain.answer_all(1) == ["wakes them"]
+    assert len(chain.answer_all(0)) == 100
+    assert not any(answer.failure for answer in answers)
 
 
 def test_probe_reaches_no_check_and_no_receiver_without_an_unread_call():

@@ -228,6 +228,23 @@ def test_repeated_handoff_waits_for_a_slow_giver_but_not_for_a_silent_one(stalle
     assert heard + world.heard() == ["second"]
 
 
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_capability_that_returns_to_its_host_during_a_handoff_arrives_as_itself(is_repeated):
+    world = World()
+    target = world.root("b", "a")
+    host = world.root("c", "a")
+    _earlier = world.give("b", "c", target) if is_repeated else None
+    say(target, "first")
+    passed = world.give("b", "c", target, stalled=["ba"])
+    host.send(INTERFACE, 1, content(passed))
+    world.settle("ba")
+    assert not world["a"].inbox
+    world.settle()
+    first, second = world["a"].inbox
+    assert text_of(first.params) == "first"
+    assert not second.params.caps[0].is_promise
+
+
 def test_capability_of_a_lost_host_is_still_recognised():
     world = World()
     target = world.root("b", "a")

@@ -81,10 +81,23 @@ class Peer:
         print("deaf", flush=True)
         time.sleep(3600)  # noqa: ASYNC251 - it never reads again
 
-    async def exceed_the_slots(self, other):
-        from wetware.guest import host_objects
+    async def call_past(self, stalled, healthy):
+        tasks = [asyncio.create_task(stalled.put("a", number)) for number in range(2000)]
+        await asyncio.sleep(0)
+        await healthy.put("a", 0)
+        return [task.cancel() for task in tasks].count(True)
 
-        host_objects.STALL_SECONDS = 0.01
+    async def pull_while_busy(self, other, count):
+        pulling = asyncio.create_task(self.pull(other, count, "get"))
+        await asyncio.sleep(0.1)
+        print("busy", flush=True)
+        input()  # noqa: ASYNC250 - it is busy
+        return await pulling
+
+    async def exceed_the_slots(self, other):
+        from wetware.capnp.rpc import transport
+
+        transport.FLOW_TICK_SECONDS = 0.01
         await asyncio.gather(*(other.poll() for _ in range(1000)))
 
 
@@ -114,6 +127,7 @@ async def test_waiting_call_has_its_arguments_as_they_were_when_it_was_made(node
 @pytest.mark.parametrize("method", ["get", "get_later"])
 async def test_actor_returns_more_in_one_burst_than_its_memory_holds(node, method):
     async with await node.actor(Peer, **SMALL_MEMORY) as actor:
+        await actor.put("a", 0)  # the first call of an actor takes another path through its event loop
         assert await Peer().pull(actor, 20, method) == {LARGE}
 
 
@@ -134,6 +148,25 @@ async def test_snippet_gathers_large_results_that_are_ready_together(node, isola
     code = "import asyncio\n[len(each) for each in await asyncio.gather(*(fetch() for _ in range(8)))]"
     result = await node.run(code, capabilities={"fetch": fetch}, isolation=isolation)
     assert result.value == [LARGE] * 8
+
+
+async def test_replies_of_another_actor_wait_for_a_busy_one_beyond_its_memory(node):
+    async with (
+        await node.actor(Peer) as source,
+        await node.actor(Peer, stdin="pipe", stdout="capture", **SMALL_MEMORY) as reader,
+    ):
+        process = process_of(reader)
+        call = asyncio.ensure_future(reader.pull_while_busy(source, 35))
+        await process.stdout.read(4)
+        await source.put("a", 0)  # it returns after all of the reader's calls
+        await process.stdin.write(b"\n")
+        assert await call == {LARGE}
+
+
+async def test_actor_calls_a_healthy_actor_while_its_calls_to_a_paused_one_wait(node):
+    async with await node.actor(Peer) as caller, await node.actor(Peer) as paused:
+        await process_of(paused).pause()
+        assert await caller.call_past(paused, exported(Peer())) == 2000
 
 
 async def test_replies_for_a_guest_that_never_reads_are_bounded_and_do_not_end_it(node, monkeypatch):
@@ -210,9 +243,7 @@ async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memor
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):
     async with await node.actor(Peer, stderr="capture") as actor:
         call = asyncio.ensure_future(actor.exceed_the_slots(exported(Peer(), max_concurrent_calls=1000)))
-        assert b"40 calls wait, because none of this program's 960" in await process_of(actor).stderr.read(
-            200
-        )
+        assert b"calls have waited for 30 s without progress" in await process_of(actor).stderr.read(200)
         call.cancel()
 
 

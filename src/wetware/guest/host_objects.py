@@ -11,9 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
 import sys
-from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.guest_protocol.installation import INSTALLER_NAME
@@ -24,7 +22,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.guest import direct_calls, threads
 from wetware.guest.loop import GuestLoop
-from wetware.guest.relay import ACTIVE_RELAYS, is_relayed
+from wetware.guest.relay import ACTIVE_RELAYS
 from wetware.schema.host_object_capnp import GuestCalls, HostObject
 from wetware.spawn.calls.call_errors import builtin_error, not_an_object
 from wetware.spawn.calls.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
@@ -33,7 +31,7 @@ from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterator
 
     from wetware.base.guest_protocol.call_log import CallLog
     from wetware.capnp.client import Client
@@ -60,13 +58,10 @@ _IS_IDLE: Final = [False]
 
 
 class _Load:
-    """The calls that are on the RPC connection, or are waiting for their turn or the login."""
+    """The calls that are on the RPC connection, or are waiting for the login."""
 
     calls = 0
     encoded_bytes = 0
-    ended = 0
-    has_warned = False
-    timer: asyncio.TimerHandle | None = None
 
 
 ObjectClient = Proxy
@@ -146,7 +141,7 @@ async def _call_host_object(
         if direct is not None and direct[0] != "h":
             result = _decode_reply(direct)
             return received(opened(result)) if conventions.typed and is_envelope(result) else result
-        async with _using_connection(len(arguments)):
+        with _using_connection(len(arguments)):
             client = cast("Client", await resolve_granted_object(what))
             if deferred is not None:
                 reply = await send_deferred(client, deferred)
@@ -163,7 +158,7 @@ async def call_with_number(
     """Make an encoded call with the field `number` (`host_object.capnp`), which a direct call lacks."""
     if ACTIVE_RELAYS and ACTIVE_RELAYS[0].is_needed():
         return ACTIVE_RELAYS[0].run(call_with_number(what, method, arguments, number, conventions))
-    async with _using_connection(len(arguments)):
+    with _using_connection(len(arguments)):
         callee = HostObject(hook_of(await resolve_granted_object(what)))
         reply = await callee.call(method=method, arguments=arguments, number=number)
     return await outcome_of(reply, method, conventions)
@@ -217,41 +212,12 @@ def _decode_reply(reply: str) -> Any:
     raise not_an_object(error) if isinstance(error, UnimplementedError) else error
 
 
-@lru_cache(1)
-def _call_slots(_loop: asyncio.AbstractEventLoop) -> asyncio.Semaphore:
-    """Return the semaphore that admits a loop's calls to the RPC connection, in the order of their start."""
-    return asyncio.Semaphore(MAX_CALLS_ON_CONNECTION)
-
-
-def _warn_if_stuck(ended_before: int) -> None:
-    """Warn once if no call has ended for a long time, while further ones wait for their turn."""
-    _Load.timer = None
-    if _Load.ended > ended_before:
-        _Load.timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_if_stuck, _Load.ended)
-        return
-    _Load.has_warned = True
-    logging.getLogger("wetware.capnp").warning(
-        "%d calls wait, because none of this program's %d running calls has ended for %g s. If those wait "
-        "for one of them, they never end: give calls a timeout, or make fewer at once",
-        _Load.calls - MAX_CALLS_ON_CONNECTION,
-        MAX_CALLS_ON_CONNECTION,
-        STALL_SECONDS,
-    )
-
-
-@contextlib.asynccontextmanager
-async def _using_connection(encoded_bytes: int) -> AsyncIterator[None]:
+@contextlib.contextmanager
+def _using_connection(encoded_bytes: int) -> Iterator[None]:
     _Load.calls += 1
     _Load.encoded_bytes += encoded_bytes
-    if _Load.calls > MAX_CALLS_ON_CONNECTION and _Load.timer is None and not _Load.has_warned:
-        _Load.timer = asyncio.get_running_loop().call_later(STALL_SECONDS, _warn_if_stuck, _Load.ended)
     try:
-        async with contextlib.nullcontext() if is_relayed() else _call_slots(asyncio.get_running_loop()):
-            yield
+        yield
     finally:
         _Load.calls -= 1
         _Load.encoded_bytes -= encoded_bytes
-        _Load.ended += 1
-        if _Load.timer is not None and _Load.calls <= MAX_CALLS_ON_CONNECTION:
-            _Load.timer.cancel()
-            _Load.timer = None

@@ -22,6 +22,7 @@ from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.transport import Link, Options
 from wetware.guest import host
+from wetware.schema.host_object_capnp import HostObject
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,8 +35,8 @@ __all__ = ["HOST_CONNECTION_OPTIONS", "GuestLink"]
 
 HOST_CONNECTION_OPTIONS: Final = Options(
     limits=Limits(
-        calls_out=992,  # the host refuses more than 1,024
-        shares_calls=False,  # a proxy's waiting call already has one of the slots (`host_objects.py`)
+        calls_out=1020,  # the host refuses more than 1,024
+        patient_interface=HostObject._id,  # noqa: SLF001 - of a generated class
         call_bytes_out=16 << 20,
         send_bytes=24 << 20,  # more than the host sends in calls before they wait
     ),
@@ -158,7 +159,8 @@ class GuestLink(Link):
 
     # --- Link
     def flush(self) -> None:
-        if not self._loop.will_poll_next:
+        # Large replies cannot wait for the poll: a whole batch of calls would add theirs before it.
+        if not self._loop.will_poll_next or self.peer.encoder.size > MAX_PIGGYBACK_BYTES:
             super().flush()
 
     def send(self, pieces: list[Any]) -> None:
@@ -188,12 +190,12 @@ class GuestLink(Link):
         """Also allow as many calls as the memory limit does. Most guests never need to look that up."""
         super().on_calls_waiting()
         flow = self.peer.connection.flow
-        if sys.platform == "wasi" and flow.max_bytes == self.options.limits.call_bytes_out:
+        if sys.platform == "wasi" and flow.room.max_bytes == self.options.limits.call_bytes_out:
             from wetware.guest.runner.file_control import run_command
 
             _used, memory_limit, *_others = run_command("/", "usage").split()
             fitting = int(memory_limit) // _MEMORY_PER_CALL_BYTE
-            flow.max_bytes = min(max(fitting, flow.max_bytes), _MAX_CALL_BYTES)
+            flow.room.max_bytes = min(max(fitting, flow.room.max_bytes), _MAX_CALL_BYTES)
             flow.resume()
 
     def _wake(self) -> None:

@@ -3,8 +3,9 @@
 Invariants:
 
 1. Buffers beyond `FREE_BYTES` count towards the node's memory and every `total_memory` budget of the process.
-2. They may reach the process's `memory` limit, or `MIN_LIMIT_BYTES` if that is more. They are counted apart
-   from the guest's own memory, which belongs to another thread or to an isolated worker.
+2. They may reach the process's `memory` limit, or `MIN_LIMIT_BYTES` if that is more, or `MAX_BACKLOG_BYTES`
+   with the replies of other programs (`borrow`). They are counted apart from the guest's own memory, which
+   belongs to another thread or to an isolated worker.
 3. They are measured after they have grown, so a process that exceeds a limit is ended. What others send to
    it asks for room first (`room_for_messages`).
 4. A measurement follows every `MEASURE_AFTER_BYTES` of traffic, and is repeated while anything is charged
@@ -31,6 +32,7 @@ __all__ = ["BufferCharge"]
 
 FREE_BYTES: Final = 1 << 20
 MIN_LIMIT_BYTES: Final = 64 << 20
+MAX_BACKLOG_BYTES: Final = 512 << 20
 RESERVED_BYTES: Final = 24 << 20
 """What a backlog of messages for a process leaves free, so that its own next calls do not end it."""
 _BACKLOG_BYTES: Final = 16 << 20
@@ -48,7 +50,7 @@ class BufferCharge:
         charged: the bytes that are currently charged.
     """
 
-    __slots__ = ("_held", "_is_stalled", "_process", "_sources", "_timer", "_traffic", "charged")
+    __slots__ = ("_borrowed", "_held", "_is_stalled", "_process", "_sources", "_timer", "_traffic", "charged")
 
     def __init__(self, process: Process) -> None:
         self._process: Process | None = process
@@ -56,6 +58,7 @@ class BufferCharge:
         self._timer: asyncio.TimerHandle | None = None
         self._traffic = 0
         self._is_stalled = False
+        self._borrowed = 0
         self._held = self.charged = 0
 
     def add_source(self, held_bytes: Callable[[], int]) -> Callable[[int], None]:
@@ -81,6 +84,20 @@ class BufferCharge:
     def room_for_messages(self) -> int:
         """Return by how much the calls and replies that wait for the process may grow."""
         return self.spare_bytes - RESERVED_BYTES
+
+    def borrow(self, size: int) -> bool:
+        """Exceed the process's own limit for another program's reply, if the budgets and the node allow."""
+        if (process := self._process) is None:
+            return False
+        needed = self._held + size + RESERVED_BYTES
+        borrowed = needed - max(process.fiber.limits.memory, MIN_LIMIT_BYTES)
+        budgets = [each.memory - each.held for each in process.fiber.budgets if each.memory is not None]
+        # At most as much as stays free, or the next process to grow would be ended.
+        free = min([process.executor.memory.free - max(borrowed, 0), *budgets])
+        if needed > MAX_BACKLOG_BYTES or size + RESERVED_BYTES > free:
+            return False
+        self._borrowed = max(self._borrowed, borrowed)
+        return True
 
     async def wait_for_room(self, size: int) -> None:
         """Wait for a bounded time until the process has read enough for a reply of about `size` bytes."""
@@ -114,6 +131,8 @@ class BufferCharge:
         held = sum(source() for source in self._sources)
         is_changing, self._held = held != self._held, held  # queued calls can start without further traffic
         allowed = max(process.fiber.limits.memory, MIN_LIMIT_BYTES)
+        self._borrowed = min(self._borrowed, max(held + RESERVED_BYTES - allowed, 0))
+        allowed += self._borrowed
         free = FREE_BYTES if process.root is None else 0  # once per sandbox
         over = Limit("memory", held, allowed) if held > allowed else self._charge(process, held - free)
         if over is None and (self.charged or is_changing) and self._timer is None:

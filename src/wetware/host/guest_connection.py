@@ -78,8 +78,7 @@ GUEST_CONNECTION_OPTIONS = Options(
         answer_bytes=96 << 20,
         copied_pointers=NODE_COPIED_POINTERS,
         reply_bytes=sys.maxsize,  # the process's own limits apply (`BufferCharge.room_for_messages`)
-        shares_calls=False,
-        shares_bytes=False,
+        shares_room=False,
         error_details=False,  # or a guest's error, once forwarded, could pass for the node's own
     ),
     seconds_per_turn=0.02,
@@ -203,7 +202,8 @@ class GuestConnection:
             )
             self._connection.trace(self._trace)
             pipe.peer.connection.spare_bytes = self.process.buffers.room_for_messages
-            pipe.peer.connection.flow.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
+            pipe.peer.connection.borrow_bytes = self.process.buffers.borrow
+            pipe.peer.connection.flow.room.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
             if self.process.direct_calls is not None:

@@ -147,11 +147,12 @@ class Pipe(Link):
     def resume_sending(self) -> None:
         """Resume sending, because the pipe's output callback (`put`) accepts bytes again."""
         self._full = False
-        self.peer.encoder.probe = None
         while self._unsent and not (self._full or self._is_shut_down):
             chunk = self._unsent[:_MAX_RESUMED_BYTES]
             del self._unsent[:_MAX_RESUMED_BYTES]
             self.send([chunk])
+        if not self._full:  # only now: `put` may measure the queue
+            self.peer.encoder.probe = None
         self.drained()
 
     def send(self, pieces: list[Any]) -> None:

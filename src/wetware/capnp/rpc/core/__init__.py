@@ -4,7 +4,7 @@
 It forwards large messages in steps. `decode.py` dispatches each message to the tables of `connection.py`:
 `questions.py` and `answers.py` for outgoing and incoming calls, and `imports.py` and `exports.py` for
 capabilities and their reference counts. `flow_control.py` holds outgoing calls until their receiver has room,
-in the queues of `call_queue.py`. `promise.py` and `embargoes.py` keep calls in order while a promise
-resolves. `handoff.py` and `provisions.py` implement three-party handoff, and `limits.py` has a connection's
-limits.
+in the queues of `call_queue.py`, and `room.py` decides when. `promise.py` and `embargoes.py` keep calls in
+order while a promise resolves. `handoff.py` and `provisions.py` implement three-party handoff, and
+`limits.py` has a connection's limits.
 """

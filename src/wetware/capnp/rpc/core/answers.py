@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, BrokenCap, Path, failed_answer
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
-from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, size_of
+from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, RpcMessage, size_of
 from wetware.capnp.rpc.core.questions import Question
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 from wetware.capnp.rpc.core.wire import (
@@ -182,7 +182,7 @@ class AnswerEntry:
                     or len(connection.exports.entries) + len(caps) > limits.exports
                 )
             ):
-                refusal = answers.results_limit_error(len(caps), size_of(content))
+                refusal = answers.results_limit_error(len(caps), size_of(content), answer.content)
                 if refusal is not None:
                     self.answer = failed_answer(
                         OverloadedError(refusal)
@@ -437,13 +437,18 @@ class Answers:
         for answer in surviving.values():
             answer.force_cancel()
 
-    def results_limit_error(self, caps: int, size: int) -> str | None:
+    def results_limit_error(self, caps: int, size: int, results: Content | None) -> str | None:
         """Return why results of this size, with this many capabilities, would exceed a limit, or None."""
         connection = self._connection
         limits = connection.limits
         unsent = connection.wire.queued_bytes
-        if unsent > limits.reply_bytes or (unsent > limits.send_bytes and not connection.can_buffer(size)):
+        if unsent > limits.reply_bytes:
             return unread_replies_message(unsent)
+        if unsent > limits.send_bytes and not connection.can_buffer(size):
+            # A local handler can keep its results, but other peers cannot be slowed down for this one's sake.
+            is_foreign = isinstance(results, RpcMessage) and results.origin not in (None, connection)
+            if not (is_foreign and connection.borrow_bytes is not None and connection.borrow_bytes(size)):
+                return unread_replies_message(unsent)
         if caps and (
             caps > limits.caps_in_message or len(connection.exports.entries) + caps > limits.exports
         ):
@@ -475,7 +480,7 @@ class Answers:
 def unread_replies_message(size: int) -> str:
     """Return the error message that replaces a reply, because `size` bytes already wait for the caller."""
     return (
-        f"the caller is not reading: {size} bytes are queued for it, so the result of this call was dropped. "
+        f"the caller is not reading fast enough: {size} bytes are queued for it, so this result was dropped. "
         "Request fewer large results at once, or give a sandboxed caller more memory"
     )
 

@@ -1,16 +1,16 @@
-"""The records of flow control: waiting calls, their queues, and what the queues wait for.
+"""The records of flow control: waiting calls, and their queues.
 
 The invariants are described in `flow_control.py`.
 """
 
 from __future__ import annotations
 
-import enum
 import weakref
 from collections import OrderedDict
 from typing import TYPE_CHECKING
 
-from wetware.capnp.rpc.core.promise import QueuedAnswer
+from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.core.promise import PromiseCap, QueuedAnswer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -19,8 +19,9 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+    from wetware.capnp.rpc.core.room import Shortage
 
-__all__ = ["CallQueue", "SentCall", "Shortage", "ShortageState", "WaitingCall"]
+__all__ = ["CallQueue", "SentCall", "WaitingCall"]
 
 
 class CallQueue:
@@ -98,14 +99,18 @@ class WaitingCall(QueuedAnswer):
     Attributes:
         action: sends a message that must follow the earlier calls, if this entry is not a call.
         cap: the target, which must not be released while the call waits.
+        handoffs: the promises of the handoffs for which the call still waits, at most until `last_tick`.
     """
 
     __slots__ = (
+        "_has_only_gates",
         "_on_cancelled",
         "action",
         "cap",
+        "handoffs",
         "hints",
         "interface_id",
+        "last_tick",
         "method_id",
         "params",
         "queue",
@@ -129,6 +134,23 @@ class WaitingCall(QueuedAnswer):
         self.params: Content | None = None
         self.hints = 0
         self.size = 0
+        self._has_only_gates = False
+        self.handoffs: list[PromiseCap] = []
+        self.last_tick = 0
+
+    def await_handoffs(self, handoffs: list[PromiseCap]) -> None:
+        """Wait for these handoffs, which are all that now hold calls of the capabilities in the params."""
+        caps = (
+            [] if self.params is None else [hook.resolved() for hook in self.params.caps if hook is not None]
+        )
+        self.handoffs = handoffs
+        # A promise may later pass its own queued calls to a newer gate.
+        self._has_only_gates = not any(isinstance(cap, Cap) and cap.is_promise for cap in caps)
+
+    @property
+    def is_past_gates(self) -> bool:
+        """Whether the calls that now wait at gates of the capabilities in the params came after this one."""
+        return self._has_only_gates and not self.handoffs
 
     def hold(self, interface_id: int, method_id: int, params: Content, hints: int, size: int) -> None:
         """Keep the arguments of `Cap.send`, and the size that counts for the call."""
@@ -160,69 +182,3 @@ class WaitingCall(QueuedAnswer):
         self.release_params()
         self.action = None
         return super()._abandon()
-
-
-class ShortageState(enum.Enum):
-    """Whether the calls in progress are expected to free a resource."""
-
-    MOVING = enum.auto()
-    CHECKING = enum.auto()
-    """Nothing has moved for a while. Probes are looking for a receiver that has yet to read its calls."""
-    BEGUN = enum.auto()
-    """All calls in progress have begun. That may have been just now, so they get time to end."""
-    STALLED = enum.auto()
-    """They have not ended, and may be waiting for a queued one. No call waits any longer."""
-
-
-class Shortage:
-    """The queues that wait for one resource of the connection. They take turns.
-
-    Args:
-        stall_seconds: the time without movement until `CHECKING`, and again from `BEGUN` to `STALLED`; None
-            if the resource does not depend on the end of any call.
-
-    Attributes:
-        unconfirmed: while checking, the queues that have not been probed.
-    """
-
-    __slots__ = ("_seconds", "_stall_seconds", "queues", "state", "unconfirmed")
-
-    def __init__(self, *, stall_seconds: int | None) -> None:
-        self._seconds = 0
-        self._stall_seconds = stall_seconds
-        self.queues: OrderedDict[CallQueue, None] = OrderedDict()
-        self.state = ShortageState.MOVING
-        self.unconfirmed: list[CallQueue] = []
-
-    @property
-    def first(self) -> CallQueue | None:
-        """The queue whose turn it is."""
-        return next(iter(self.queues)) if self.queues else None
-
-    def holds_up(self, queue: CallQueue, *, is_short: bool) -> bool:
-        """Return whether a queue's next call must wait. `is_short` is whether the call exceeds the limit."""
-        if self.queues and self.first is not queue:
-            return True  # or a large call could wait forever, while smaller ones take the room
-        if is_short:
-            return self.state is not ShortageState.STALLED
-        self.note_movement()
-        return False
-
-    def note_movement(self) -> None:
-        """Record that there is room, or will be."""
-        self._seconds = 0
-        self.state = ShortageState.MOVING
-        self.unconfirmed.clear()
-
-    def tick(self) -> bool:
-        """Let one second pass. Return True if the check for a deadlock begins."""
-        is_timed = self.state in (ShortageState.MOVING, ShortageState.BEGUN)
-        if not self.queues or self._stall_seconds is None or not is_timed:
-            return False
-        self._seconds += 1
-        if self._seconds < self._stall_seconds:
-            return False
-        self._seconds = 0
-        is_first_phase = self.state is ShortageState.MOVING
-        self.state = ShortageState.CHECKING if is_first_phase else ShortageState.STALLED
-        return is_first_phase

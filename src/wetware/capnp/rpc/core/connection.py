@@ -51,6 +51,7 @@ class Connection:
             that do not support tail calls.
 
     Attributes:
+        borrow_bytes: if set, tries to make room beyond `spare_bytes` for another peer's results of a size.
         ending: called with this connection when it ends, before its tables are emptied.
         error: why the connection has ended; None while it is open.
         exceeded: the limit that the peer exceeded, if the connection was ended for that reason.
@@ -69,6 +70,7 @@ class Connection:
         "_offer",
         "agenda",
         "answers",
+        "borrow_bytes",
         "embargoes",
         "ending",
         "error",
@@ -110,6 +112,7 @@ class Connection:
         self._offer = bootstrap
         self._bootstrap: weakref.ref[Cap] | None = None
         self.spare_bytes: Callable[[], int] | None = None
+        self.borrow_bytes: Callable[[int], bool] | None = None
         self.flow = FlowControl(self)
         self.questions = Questions(self)
         self.answers = Answers(self)

@@ -110,10 +110,13 @@ class Exports:
         self._by_cap: dict[int, Export] = {}
         self.entries: dict[int, Export] = {}
 
-    def describe(self, hook: Hook | None, flushed: Cap | None = None) -> Descriptor:
+    def describe(
+        self, hook: Hook | None, flushed: Cap | None = None, *, is_past_gates: bool = False
+    ) -> Descriptor:
         """Return the `CapDescriptor` for sending a capability, and count the peer's new reference to it.
 
         If the capability is `flushed`, the calls that now wait for it need not arrive first (invariant 6).
+        With `is_past_gates`, those that wait at its gates need not.
         """
         if hook is None:
             return _NULL_DESCRIPTOR
@@ -124,7 +127,7 @@ class Exports:
             if not isinstance(cap, Cap):
                 raise LocalError(f"cannot send a capability of the type {type(cap).__name__}")
             if cap.connection is self._connection and isinstance(cap, ImportCap | RemotePromise):
-                if isinstance(cap, ImportCap) and cap.gates is not None:
+                if isinstance(cap, ImportCap) and cap.gates is not None and not is_past_gates:
                     cap = cap.gates[-1]  # the host's own calls would overtake those that wait there
                 elif cap is not flushed and self._connection.flow.has_waiting_calls(cap):
                     return self._describe_as_promise(cap)
@@ -196,11 +199,13 @@ class Exports:
         if self.entries.get(entry.id) is entry:
             self._by_cap.setdefault(id(cap), entry)
 
-    def describe_capabilities(self, hooks: Sequence[Hook | None]) -> Sequence[Descriptor]:
+    def describe_capabilities(
+        self, hooks: Sequence[Hook | None], *, is_past_gates: bool = False
+    ) -> Sequence[Descriptor]:
         """Return the `CapDescriptor`s for a payload."""
         if len(hooks) == 1:
-            return (self.describe(hooks[0]),)
-        return [self.describe(hook) for hook in hooks]
+            return (self.describe(hooks[0], is_past_gates=is_past_gates),)
+        return [self.describe(hook, is_past_gates=is_past_gates) for hook in hooks]
 
     def get(self, number: int) -> Cap:
         """Return the capability with this export id."""

@@ -17,6 +17,8 @@ Invariants:
 5. A waiting call is held by its sender. If that is a peer, the call is still in progress on the peer's
    connection, whose limits bound it. Waiting calls that nothing awaits are bounded here.
 6. Small calls on a lightly used connection are not counted, and never come here (`Questions.send_call`).
+7. A capability that returns to its host during a handoff would arrive as a new promise, which equals no other
+   handle. So its call waits for that handoff, but only briefly: other callers share the queue.
 
 Tests: `tests/capnp/test_core_flow_control.py`, with a seeded model.
 """
@@ -25,10 +27,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, Shortage, ShortageState, WaitingCall
+from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, WaitingCall
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, answered_probe, failed_answer
 from wetware.capnp.rpc.core.payload import DeferredContent
 from wetware.capnp.rpc.core.question import Question
+from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap
+from wetware.capnp.rpc.core.room import Room, Shortage, ShortageState
 from wetware.capnp.rpc.core.wire import CALLER
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.capnp.wire.message import MessageBuilder
@@ -38,16 +42,14 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.connection import Connection
-    from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
+    from wetware.capnp.rpc.core.promise import PromiseCap
+    from wetware.capnp.rpc.core.remote import RemotePromise
 
 __all__ = ["SMALL_CALL_BYTES", "FlowControl"]
 
 SMALL_CALL_BYTES: Final = 2 << 10
 """The size up to which only a call's number counts, so that it can pass other capabilities' large calls."""
-CALLS_STALL_SECONDS: Final = 3
-"""On a connection with too many calls in progress, how long calls wait before and after the probes."""
-BYTES_STALL_SECONDS: Final = 15
-"""The same for the size of the calls in progress. Few of them can fill a connection, and each may be slow."""
+MAX_HANDOFF_WAIT_SECONDS: Final = 3
 REPORT_SECONDS: Final = 30
 """How long a queue stands still before `tick` reports it."""
 
@@ -60,33 +62,28 @@ class FlowControl:
     """Decides when the outgoing calls of one connection are sent.
 
     Attributes:
-        max_bytes: the total size of the calls in progress beyond which further ones wait.
         on_waiting: called when `waiting` is no longer zero. The owner then calls `tick` once a second.
+        room: decides whether a call fits.
         sent: the counted calls in progress, by question id.
         uncounted_calls: the number of calls in progress from which small ones are counted too.
         waiting: the number of entries in all queues.
     """
 
     __slots__ = (
-        *("_bytes", "_connection", "_due", "_for_bytes", "_for_calls", "_for_transport", "_is_scheduled"),
-        *("_max_calls", "_queues", "max_bytes", "on_waiting", "sent", "uncounted_calls", "waiting"),
+        *("_connection", "_due", "_is_scheduled", "_queues", "_ticks"),
+        *("on_waiting", "room", "sent", "uncounted_calls", "waiting"),
     )
 
     def __init__(self, connection: Connection) -> None:
-        limits = connection.limits
         self._connection = connection
         self._queues: dict[int, CallQueue] = {}  # by the `id` of their capabilities
         self._due: dict[CallQueue, None] = {}
         self._is_scheduled = False
-        self._for_transport = Shortage(stall_seconds=None)
-        self._for_calls = Shortage(stall_seconds=CALLS_STALL_SECONDS)
-        self._for_bytes = Shortage(stall_seconds=BYTES_STALL_SECONDS)
-        self._bytes = 0
-        self._max_calls = min(limits.calls_out, limits.questions)
-        self.max_bytes = limits.call_bytes_out
+        self._ticks = 0
+        self.room = Room(connection)
         self.on_waiting: Callable[[], None] = _do_nothing
         self.sent: dict[int, SentCall] = {}
-        self.uncounted_calls = self._max_calls // 8
+        self.uncounted_calls = self.room.max_calls // 8
         self.waiting = 0
 
     # --- for the capabilities
@@ -106,14 +103,32 @@ class FlowControl:
         if queue is None:
             queue = self._queues[id(cap)] = CallQueue(cap)
         size = size if size > SMALL_CALL_BYTES else 0
-        if queue.waiting or not self._has_room(queue, size):
+        handoffs = self.pending_handoffs(content)
+        if queue.waiting or handoffs or not self._has_room(queue, interface_id, size):
             call = WaitingCall(self._connection.agenda, cap, queue, self._on_cancelled)
             call.hold(interface_id, method_id, content, hints, size)
             self._append(queue, call)
+            if handoffs:
+                call.await_handoffs(handoffs)
+                call.last_tick = self._ticks + MAX_HANDOFF_WAIT_SECONDS
+                self._wake(queue)
             return call
         answer = self._write(queue, cap, interface_id, method_id, content, hints, send_to, size)
         self._drop_if_unused(queue)
         return answer
+
+    def pending_handoffs(self, content: Content) -> list[PromiseCap]:
+        """Return the promises that resolve when the handoffs of the peer's own capabilities have ended."""
+        found: list[PromiseCap] = []
+        handoff = self._connection.handoff
+        if handoff is not None:
+            for hook in content.caps:
+                cap = None if hook is None else hook.resolved()
+                if isinstance(cap, ImportCap) and cap.gates and cap.connection is self._connection:
+                    found.append(cap.gates[-1])
+                elif isinstance(cap, HandoffPromise) and cap.host == handoff.peer:
+                    found.append(cap)
+        return found
 
     def probe(self, cap: ImportCap | RemotePromise) -> Answer:
         """Implement `Cap.probe`. The peer gets a probe only if a call is unread, so none can be a signal."""
@@ -161,7 +176,7 @@ class FlowControl:
         call = self.sent.pop(number, None)
         if call is not None:
             queue = call.queue
-            self._bytes -= call.size
+            self.room.used_bytes -= call.size
             queue.running -= 1
             queue.mark_read(call)
             if queue.waiting:
@@ -169,12 +184,6 @@ class FlowControl:
             else:
                 self._drop_if_unused(queue)
         self.resume()
-
-    def expect_room(self, number: int) -> None:
-        """Note that a counted call was cancelled. Its room is free once the peer has confirmed that."""
-        self._for_calls.note_movement()
-        if self.sent[number].size:
-            self._for_bytes.note_movement()
 
     def resume(self) -> None:
         """Send the calls that now have room. Later, because a table may be in the middle of an update."""
@@ -185,11 +194,14 @@ class FlowControl:
     def tick(self) -> int:
         """Let one second pass. Return the number of calls whose queues have stood still for a long time."""
         stuck = 0
+        self._ticks += 1
         for queue in self._queues.values():
             queue.seconds = queue.seconds + 1 if queue.waiting else 0
             if queue.seconds >= REPORT_SECONDS:
                 stuck += len(queue.waiting)
-        for shortage in (self._for_calls, self._for_bytes):
+            if queue.waiting and next(iter(queue.waiting)).handoffs:
+                self._due[queue] = None
+        for shortage in self.room.shortages:
             if shortage.tick():
                 shortage.unconfirmed = list(self._queues.values())
                 for queue in shortage.unconfirmed:
@@ -232,56 +244,27 @@ class FlowControl:
 
     # --- room
 
-    def _has_room(self, queue: CallQueue, size: int) -> bool:
+    def _has_room(self, queue: CallQueue, interface_id: int, size: int) -> bool:
         """Return whether the queue's next call may leave. If not, arrange for the queue to be woken."""
-        shortage = self._find_shortage(queue, size)
+        shortage = self.room.find_shortage(queue, interface_id, size)
         queue.wait_for(shortage)
         if shortage is not None:
             return False
-        if not self._is_window_full(queue, size):
+        if not self.room.is_window_full(queue, size):
             return True
         self._send_probe(queue)
         return False
 
-    def _find_shortage(self, queue: CallQueue, size: int) -> Shortage | None:
-        connection = self._connection
-        unsent = connection.wire.queued_bytes
-        # With nothing unsent, waiting would free no memory.
-        is_full = unsent > connection.limits.send_bytes or (unsent > 0 and not connection.can_buffer(size))
-        if self._for_transport.holds_up(queue, is_short=is_full):
-            return self._for_transport
-        if self._for_calls.holds_up(queue, is_short=len(connection.questions.entries) >= self._max_calls):
-            return self._for_calls
-        if not size or self._fits_reserve(queue, size):
-            return None
-        is_short = self._exceeds(size, self.max_bytes)
-        return self._for_bytes if self._for_bytes.holds_up(queue, is_short=is_short) else None
-
-    def _exceeds(self, size: int, limit: int) -> bool:
-        # A call that is larger than the limit must not need a connection without any other call.
-        return self._bytes + size > limit and self._bytes > self.max_bytes // 8
-
-    def _fits_reserve(self, queue: CallQueue, size: int) -> bool:
-        """Return whether a modest call may pass the large ones of receivers that fill the connection."""
-        return (
-            self._connection.limits.shares_bytes
-            and not queue.unread_bytes
-            and size <= self.max_bytes // 64
-            and self._bytes + size <= self.max_bytes + self.max_bytes // 16
-        )
-
-    def _is_window_full(self, queue: CallQueue, size: int) -> bool:
-        """Return whether a queue's unread calls have their share, which shrinks as the connection fills."""
-        limits = self._connection.limits
-        if not queue.unread:
-            return False
-        # The reserve lets other queues send one call at a time, even after many receivers have stalled.
-        free_calls = self._max_calls - self._max_calls // 8 - len(self._connection.questions.entries)
-        free_bytes = max(self.max_bytes - self._bytes, 0)
-        if limits.shares_calls and len(queue.unread) >= free_calls:
-            return True
-        has_large_calls = size > 0 and queue.unread_bytes > 0
-        return limits.shares_bytes and has_large_calls and 7 * (queue.unread_bytes + size) > free_bytes
+    def _awaits_handoffs(self, queue: CallQueue, call: WaitingCall) -> bool:
+        """Return whether a call waits until the handoffs of its capabilities have ended (invariant 7)."""
+        while call.handoffs and self._ticks < call.last_tick:
+            if call.handoffs[-1].is_promise:
+                queue.wait_for(None)
+                call.handoffs[-1].watch(self._wake, queue)
+                return True
+            if not isinstance(call.handoffs.pop(), Gate) and call.params is not None:
+                call.await_handoffs(self.pending_handoffs(call.params))  # its target may have gates
+        return False
 
     def _send_probe(self, queue: CallQueue) -> None:
         cap = queue.capability()
@@ -370,7 +353,7 @@ class FlowControl:
         due, self._due = self._due, {}
         for queue in due:
             self._advance(queue)
-        for shortage in (self._for_transport, self._for_calls, self._for_bytes):
+        for shortage in self.room.shortages:
             if shortage.state is ShortageState.CHECKING:
                 self._look_for_unread_calls(shortage)
             while (first := shortage.first) is not None:
@@ -383,7 +366,9 @@ class FlowControl:
         while queue.waiting:
             call = next(iter(queue.waiting))
             if call.params is not None:
-                if not self._has_room(queue, call.size):
+                if self._awaits_handoffs(queue, call) or not self._has_room(
+                    queue, call.interface_id, call.size
+                ):
                     return
             elif call.action is None and queue.unread:  # another vat's probe
                 queue.wait_for(None)
@@ -403,7 +388,15 @@ class FlowControl:
         else:
             call.link(
                 self._write(
-                    queue, cap, call.interface_id, call.method_id, content, call.hints, CALLER, call.size
+                    queue,
+                    cap,
+                    call.interface_id,
+                    call.method_id,
+                    content,
+                    call.hints,
+                    CALLER,
+                    call.size,
+                    is_past_gates=call.is_past_gates,
                 )
             )
 
@@ -417,26 +410,19 @@ class FlowControl:
         hints: int,
         send_to: int,
         size: int,
+        *,
+        is_past_gates: bool = False,
     ) -> Answer:
-        # Only a stalled connection gets this far. A guest would run out of memory before it refuses a call.
-        hard_limit = min(self.max_bytes * 7 // 4, self._connection.limits.call_bytes_in)
-        if size and self._for_bytes.state is ShortageState.STALLED and self._exceeds(size, hard_limit):
-            return failed_answer(
-                OverloadedError(
-                    f"this call was not sent, because calls with {self._bytes} bytes of arguments have "
-                    f"begun, and none has ended for {2 * BYTES_STALL_SECONDS} s (maximum {hard_limit}): "
-                    "make fewer large calls at once, or give a sandboxed caller or callee more memory",
-                    limit="call_bytes_out",
-                    used=self._bytes + size,
-                    allowed=hard_limit,
-                )
-            )
+        if (refusal := self.room.refusal(size)) is not None:
+            return failed_answer(refusal)
         questions = self._connection.questions
-        answer = questions.write_call(cap.address(), interface_id, method_id, content, hints, send_to)
+        answer = questions.write_call(
+            cap.address(), interface_id, method_id, content, hints, send_to, is_past_gates=is_past_gates
+        )
         if isinstance(answer, Question) and not answer.done:
             call = SentCall(queue, content.size if isinstance(content, DeferredContent) else size)
             self.sent[answer.id] = call
-            self._bytes += call.size
+            self.room.used_bytes += call.size
             queue.running += 1
             queue.mark_unread(call)
         return answer

@@ -38,7 +38,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
-from wetware.capnp.rpc.core.connection import promise
 from wetware.capnp.rpc.core.exports import Vine
 from wetware.capnp.rpc.core.provisions import (
     MAX_OPEN_PROVISIONS,
@@ -46,7 +45,7 @@ from wetware.capnp.rpc.core.provisions import (
     ProvisionKey,
     accept_refused_error,
 )
-from wetware.capnp.rpc.core.remote import Gate, ImportCap
+from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED
 from wetware.capnp.rpc.exceptions import ProtocolError
 from wetware.capnp.wire.message import MessageBuilder
@@ -273,7 +272,7 @@ class Handoff:
         if (earlier is None and not host) or len(self.receiving) >= self.connection.limits.imports:
             return vine
         key = ProvisionKey(contact[end:], self.network.identity, contact[:TOKEN_BYTES])
-        acceptance = _IncomingHandoff(self, vine, key, earlier)
+        acceptance = _IncomingHandoff(self, vine, key, host, earlier)
         # A local object can have no gate. The bound is needed because many routes can lead to one import.
         can_record = host != key.recipient and len(self.arrived) < self.connection.limits.imports
         if earlier is None and can_record and contact.startswith(_ROUTE_MARK):
@@ -371,9 +370,13 @@ class _IncomingHandoff:
             (vine). If the handoff repeats an `earlier` one, it is a gate of what that has given.
     """
 
-    def __init__(self, giver: Handoff, vine: ImportCap, key: ProvisionKey, earlier: Cap | None) -> None:
+    def __init__(
+        self, giver: Handoff, vine: ImportCap, key: ProvisionKey, host: bytes, earlier: Cap | None
+    ) -> None:
         agenda = giver.connection.agenda
-        self.promise = promise(agenda) if earlier is None else Gate(agenda)
+        self.promise: HandoffPromise | Gate = (
+            HandoffPromise(agenda, host) if earlier is None else Gate(agenda)
+        )
         self._earlier = earlier
         self._route = key.token[:ROUTE_BYTES]
         self._giver = giver

@@ -39,10 +39,11 @@ class Limits:
         error_details: whether to accept the codes and fields of the peer's errors.
         calls_out: the number of outgoing calls in progress above which further ones wait.
         call_bytes_out: the same for the total size of their parameters, without those of small calls.
+        patient_interface: an interface whose calls keep waiting even if they may be deadlocked; 0 for none.
+            They leave a part of `calls_out` to other calls.
         reply_bytes: the number of unsent bytes above which results are replaced by errors.
-        shares_calls: whether one capability's unread calls may take only a share of `calls_out`. That is
-            pointless if one program reads them all.
-        shares_bytes: the same for `call_bytes_out`.
+        shares_room: whether one capability's unread calls may take only a share of `calls_out` and
+            `call_bytes_out`. That is pointless if one program reads them all.
     """
 
     message_bytes: int = 64 << 20
@@ -61,6 +62,6 @@ class Limits:
     error_details: bool = True
     calls_out: int = 8192 - 256
     call_bytes_out: int = 104 << 20
+    patient_interface: int = 0
     reply_bytes: int = 512 << 20
-    shares_calls: bool = True
-    shares_bytes: bool = True
+    shares_room: bool = True

@@ -75,12 +75,13 @@ class RpcMessage(MessageReader):
     """A received RPC message.
 
     Attributes:
+        origin: the connection from which these results have come, if they are to be forwarded.
         segment: the segment that contains the pointer to the content, once the message has been decoded.
         pointer: the byte offset of that pointer in the segment.
         size: the size of the message in bytes.
     """
 
-    __slots__ = ("_prepared", "pointer", "segment", "size")
+    __slots__ = ("_prepared", "origin", "pointer", "segment", "size")
 
     def __init__(self, segments: Sequence[Segment], caps: list[Any] | None, limits: Limits) -> None:
         # the base initializer, inlined for speed; the framer's segments are whole words
@@ -94,6 +95,7 @@ class RpcMessage(MessageReader):
         self.budget = budget if budget >= size >> 2 else size >> 2  # noqa: FURB136 - twice as fast as max()
         self._seen = None
         self.sender = self.tag = None
+        self.origin: object = None
         self.elements = 0
         self.pointer = 0
         self._prepared: list[MessageBuilder | WetwareError] | None = None

@@ -86,6 +86,9 @@ class Questions:
         needs_room = (
             size > SMALL_CALL_BYTES
             or flow.waiting > 0
+            or (
+                connection.handoff is not None and bool(content.caps) and bool(flow.pending_handoffs(content))
+            )
             or len(self.entries) >= flow.uncounted_calls
             or connection.wire.queued_bytes > connection.limits.send_bytes
         )
@@ -94,9 +97,20 @@ class Questions:
         return self.write_call(target, interface_id, method_id, content, hints, send_to)
 
     def write_call(
-        self, target: Target, interface_id: int, method_id: int, content: Content, hints: int, send_to: int
+        self,
+        target: Target,
+        interface_id: int,
+        method_id: int,
+        content: Content,
+        hints: int,
+        send_to: int,
+        *,
+        is_past_gates: bool = False,
     ) -> Answer:
-        """Send a `Call` now. If it cannot be sent, the returned answer has already failed."""
+        """Send a `Call` now. If it cannot be sent, the returned answer has already failed.
+
+        For `is_past_gates`, see `WaitingCall`.
+        """
         connection = self._connection
         if connection.error is not None:
             return failed_answer(connection.error)
@@ -117,7 +131,7 @@ class Questions:
             content = wire.prepare(content)
             caps = content.caps
             if caps:
-                descriptors = connection.exports.describe_capabilities(caps)
+                descriptors = connection.exports.describe_capabilities(caps, is_past_gates=is_past_gates)
             question = self.entries[number] = Question(connection, number, descriptors)
             question.interface_id = interface_id
             question.is_forwarded = is_forwarded
@@ -175,8 +189,8 @@ class Questions:
             self._connection.wire.finish(question.id, release_results=True)
         if question.returned:
             self._end(question)
-        elif question.id in self._connection.flow.sent:
-            self._connection.flow.expect_room(question.id)
+        elif (counted := self._connection.flow.sent.get(question.id)) is not None:
+            self._connection.flow.room.expect_room(counted.size)
 
     def finish_tail_call(self, question: Question) -> None:
         """Send the `Finish` for a tail call, because the peer has finished its original call.
@@ -217,6 +231,8 @@ class Questions:
                 )
                 return
             content.caps = connection.imports.receive_all(descriptors)
+        if question.is_forwarded and isinstance(content, RpcMessage):
+            content.origin = connection
         question.set_results(content, descriptors)
         if not no_finish:
             connection.wire.finish(number, release_results=False)

@@ -29,7 +29,18 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.questions import Question
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
-__all__ = ["Gate", "ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
+__all__ = ["Gate", "HandoffPromise", "ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
+
+
+class HandoffPromise(PromiseCap):
+    """A capability whose first handoff has not ended. `host` is the id of the vat that is said to have it."""
+
+    __slots__ = ("host",)
+
+    def __init__(self, agenda: CallbackQueue, host: bytes) -> None:
+        super().__init__(agenda)
+        self.held = True
+        self.host = host
 
 
 class Gate(PromiseCap):
