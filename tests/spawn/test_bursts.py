@@ -231,11 +231,11 @@ async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memor
     monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
     async with await node.actor(Peer, **SMALL_MEMORY) as actor:
         calls = [asyncio.ensure_future(actor.poll(bytes(LARGE))) for _ in range(10)]
-        for call in calls[5:]:
+        for call in calls[4:]:
             with pytest.raises(LimitError, match="this call was not sent"):
                 await call
         assert await actor.put("a", 0) == 0
-        assert not any(call.done() for call in calls[:5])
+        assert not any(call.done() for call in calls[:4])
         for call in calls:
             call.cancel()
 

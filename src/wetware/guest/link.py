@@ -113,6 +113,9 @@ class GuestLink(Link):
                 self._schedule_next_step(more=more)
             elif not self._is_shut_down:
                 self.ended("the host has closed the connection")
+        except MemoryError:  # a message is missing now, and its caller would wait for ever
+            self.kill(_OUT_OF_MEMORY)
+            self._loop.call_exception_handler({"message": _OUT_OF_MEMORY})
         except Exception as error:  # noqa: BLE001 - report our own bugs without ending the loop or a task
             self._loop.call_exception_handler(
                 {"message": "failed to handle data from the host", "exception": error}

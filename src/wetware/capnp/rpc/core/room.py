@@ -149,7 +149,7 @@ class Room:
     @property
     def _max_stalled_bytes(self) -> int:
         """What a stalled connection may have in progress. A guest runs out of memory before it refuses."""
-        return min(self.max_bytes * 7 // 4, self._connection.limits.call_bytes_in * 7 // 8)
+        return min(self.max_bytes * 3 // 2, self._connection.limits.call_bytes_in * 7 // 8)
 
     def _exceeds(self, size: int, limit: int) -> bool:
         # A call that is larger than the limit must not need a connection without any other call.
