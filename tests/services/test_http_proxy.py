@@ -34,6 +34,9 @@ class Socket:
     async def write(self, content):
         self.got += content
 
+    def mark_idle(self, _scheme):
+        pass
+
 
 async def ask(http, request):
     """Send a request, and return the status, reason and headers that the guest receives."""

@@ -144,6 +144,43 @@ async def f():
     assert await rig.value() == 7
 
 
+def allowing(limits):
+    return Policy.parse(f'[login]\npolicy = "allow"\ngrant = "all"\nlimits = {{ {limits} }}')
+
+
+@pytest.mark.slow
+async def test_burst_of_replies_leaves_the_account_a_quarter_of_its_quota(tmp_path):
+    source = """
+import asyncio
+async def f():
+    await asyncio.gather(*(app.do(number, 1000) for number in range(300)))
+    await app.slow("last")
+    return await jobs.add({"a": "x" * 3000})"""
+    async with function_node(tmp_path, policy=allowing('jobs = "256KiB"')) as rig:
+        await rig.start(source, capabilities={"jobs": await rig.node.jobs("q")})
+        await rig.reached(lambda: "last" in rig.app.calls)
+        assert 100_000 < sum(len(item.value) for item in await rig.stored("reply/")) < 192 << 10
+        rig.app.let_go()
+        assert await rig.value() == 1
+        assert "three quarters" in (await rig.warnings())[0]
+
+
+@pytest.mark.slow
+async def test_large_replies_give_way_if_the_saved_state_needs_their_space(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.kv.named_blobs.RELEASE_DELAY_SECONDS", 0.0)
+    monkeypatch.setattr("wetware.kv.named_blobs.SCAN_INTERVAL_SECONDS", 0.2)
+    source = """
+async def f():
+    for number in range(20):
+        await app.do(number, 2_000_000)
+    await checkpoint()
+    return 1"""
+    async with function_node(tmp_path, policy=allowing('blobs = "80MiB"')) as rig:
+        await rig.start(source)
+        assert await rig.value() == 1
+        assert "their replies took needed space" in (await rig.warnings())[-1]
+
+
 CONCURRENT = """
 import asyncio
 

@@ -5,6 +5,7 @@ import contextlib
 import re
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -327,8 +328,9 @@ async def test_call_goes_to_the_worker_that_has_its_method(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cluster", [2], indirect=True)
+@pytest.mark.parametrize("is_shielded", [False, True])
 async def test_worker_that_abandoned_calls_have_blocked_gets_calls_only_if_it_is_alone(
-    cluster, monkeypatch, caplog
+    cluster, monkeypatch, caplog, is_shielded
 ):
     monkeypatch.setattr("wetware.client.worker.CHECK_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr("wetware.services.capstore.server.SWEEP_INTERVAL_SECONDS", 0.1)
@@ -336,6 +338,7 @@ async def test_worker_that_abandoned_calls_have_blocked_gets_calls_only_if_it_is
     [store] = [each.node.guests.cap_store for each in cluster.clusters if each.me != client.node]
     names = store.shared_names_for(NAME)
 
+    @wetware.shielded(is_shielded)
     def hang():
         began.set()
         finish.wait(PATIENCE)
@@ -360,3 +363,25 @@ async def test_worker_that_abandoned_calls_have_blocked_gets_calls_only_if_it_is
             finish.set()
         await until(lambda: not silent_entries())
         assert await call(client) == "blocked"
+
+
+async def test_missing_method_does_not_hide_that_a_lost_worker_may_have_run_the_call(monkeypatch):
+    class Lost:
+        async def call(self, **_params):
+            raise wetware.BrokenError("the worker was lost")
+
+    class Old:
+        async def call(self, **_params):
+            return SimpleNamespace(raised="AttributeError", message="there is no method 'pay'", result=b"")
+
+    workers = iter([Lost()])
+
+    async def look_up(_self):
+        return next(workers, Old())
+
+    monkeypatch.setattr(named_objects.NamedObject, "_look_up", look_up)
+    monkeypatch.setattr(named_objects, "_workers_of", lambda *_: [])
+    monkeypatch.setattr(named_objects, "POLL_INTERVAL_SECONDS", 0)
+    named = named_objects.NamedObject(None, NAME, lambda *_: "key", 0.0, repeats=True)
+    with pytest.raises(wetware.BrokenError, match="was lost"):
+        await named.call(context=None, method="pay", arguments=b"[[],{}]")

@@ -174,7 +174,8 @@ class GuestLink(Link):
             pieces.reverse()
             while pieces and not self._is_shut_down:
                 self.write(pieces.pop())  # which frees each before the next is copied
-            self._wait_for_host()
+            if self._unsent:
+                self._wait_for_host()
         except MemoryError:  # messages are missing now, and their callers would wait for ever
             pieces.clear()
             self._unsent.clear()

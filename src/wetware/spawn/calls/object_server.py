@@ -79,6 +79,7 @@ MAX_ARGUMENT_BYTES: Final = 4 << 20
 """The maximum size in bytes of one call's arguments, encoded as plain data."""
 MAX_DECODED_BYTES: Final = sys.maxsize if IS_GUEST else 64 << 20
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
+_TEXT_TYPES: Final = (str, bytes)
 SLOW_CALL_SECONDS: Final = 0.2
 """The time for which a function may block the event loop without a warning."""
 STALL_SECONDS: Final = 5.0
@@ -273,7 +274,8 @@ class ExportedObject(HostObject_Server):
             # An object that a job's call has created would otherwise see that key in all its own calls.
             if number or (self.source is None and IDEMPOTENCY_KEY.get()):
                 IDEMPOTENCY_KEY.set(number)
-            run = _shielding(function, call) if self.shielded.get(method) else function
+            is_shielded = self.shielded.get(method)
+            run = _shielding(function, call) if is_shielded else function
             if caller is None:
                 started, result = _clock(), run(*args, **kwargs)
                 if _clock() - started > SLOW_CALL_SECONDS:
@@ -281,7 +283,10 @@ class ExportedObject(HostObject_Server):
             elif isinstance(caller, ThreadCaller):
                 with ExitStack() as charge:
                     charge.enter_context(self._held_arguments().holding(size, sender))
-                    result = await caller.call(partial(run, *args, **kwargs), charge)
+                    # A thread runs to its end anyway, and its pool must learn that it was abandoned.
+                    result = await caller.call(partial(function, *args, **kwargs), charge)
+                if is_shielded and isinstance(call, LocalCall):
+                    call.shield()
             else:
                 result = caller.call(partial(run, *args, **kwargs))
             if inspect.isawaitable(result):
@@ -292,7 +297,7 @@ class ExportedObject(HostObject_Server):
                     result = await result
             has_run = True
             if type(result) in _SCALAR_TYPES:
-                if isinstance(result, str | bytes) and len(result) > SMALL_BYTES:
+                if isinstance(result, _TEXT_TYPES) and len(result) > SMALL_BYTES:
                     await _wait_for_room(sender, len(result))
                 return {"result": plain_data.encode_converted(result)}
             declared = declaration.result if self.source is None else self.source.declared

@@ -107,6 +107,25 @@ class WorkQuota:
                 allowed=usage.quota,
             )
 
+    def reserve_for_journal(self, place: RecordKey, value: bytes) -> None:
+        """Count a journal entry before it is written, or a burst of them would pass before any is seen.
+
+        Raises `LimitError` beyond three quarters of the quota: a function can do without its journal, but the
+        account's other writes would fail.
+        """
+        usage = self._account_usage(place.account)
+        if (
+            usage.quota is not None
+            and (used := usage.total + _size(str(place), value)) > usage.quota * 3 // 4
+        ):
+            raise LimitError(
+                f"the account's work uses over three quarters of its quota of {usage.quota} bytes",
+                limit=JOBS_GRANT,
+                used=used,
+                allowed=usage.quota * 3 // 4,
+            )
+        self.record_change(place, value)
+
     def exceeded_results_limit(self, account: str) -> Limit | None:
         """Return the exit reason with which an account's jobs fail if its results have filled its quota.
 

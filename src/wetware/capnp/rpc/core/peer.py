@@ -210,8 +210,9 @@ class Peer:
                     self._drop_input()
                     break
                 # The rest of a batch of small calls could otherwise add any amount of large results.
-                is_behind = bool(backlog) and self.encoder.queued_result_bytes > connection.limits.pause_bytes
-                if is_behind or (clock is not None and clock() >= turn_ends):
+                if (backlog and self.encoder.queued_result_bytes > connection.limits.pause_bytes) or (
+                    clock is not None and clock() >= turn_ends
+                ):
                     self._requeue(list(rest))
                     break
         except BaseException:

@@ -79,16 +79,18 @@ class Questions:
         flow = connection.flow
         if content.__class__ is MessageBuilder and content.more is None:  # `size_of`, inlined for speed
             size = len(content.segment)
+        elif isinstance(content, RpcMessage):
+            size = content.size
         else:
-            size = content.size if isinstance(content, RpcMessage | DeferredContent) else size_of(content)
+            size = content.size if isinstance(content, DeferredContent) else size_of(content)
+        has_handoffs = False
         if content.caps:
             size += len(content.caps) * CAPABILITY_BYTES
+            has_handoffs = connection.handoff is not None and bool(flow.pending_handoffs(content))
         needs_room = (
             size > SMALL_CALL_BYTES
+            or has_handoffs
             or flow.waiting > 0
-            or (
-                connection.handoff is not None and bool(content.caps) and bool(flow.pending_handoffs(content))
-            )
             or len(self.entries) >= flow.uncounted_calls
             or connection.wire.queued_bytes > connection.limits.send_bytes
         )
