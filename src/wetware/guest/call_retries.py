@@ -20,8 +20,10 @@ from wetware.spawn.calls.proxy_method import method_of
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-__all__ = ["RetryPolicy", "RetryingObject"]
+__all__ = ["DELAYED_CALLS", "RetryPolicy", "RetryingObject"]
 
+DELAYED_CALLS: Final[set[str]] = set()
+"""The tokens of the calls that are waiting for their next attempt."""
 _earlier_calls: Final = Counter[int]()
 """How often each distinct call was made, by its checksum. One count for all would depend on their order."""
 
@@ -79,6 +81,10 @@ class RetryingObject:
                 failures += 1
                 if failures >= self._policy.max_attempts:
                     raise
-            await asyncio.sleep(
-                exponential_delay(failures - 1, self._policy.backoff, self._policy.max_backoff)
-            )
+            DELAYED_CALLS.add(token)
+            try:
+                await asyncio.sleep(
+                    exponential_delay(failures - 1, self._policy.backoff, self._policy.max_backoff)
+                )
+            finally:
+                DELAYED_CALLS.discard(token)

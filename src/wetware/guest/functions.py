@@ -15,7 +15,7 @@ the process. Invariants:
 2. Other waits would not survive the end of the process: calls in progress, connections, files in granted
    directories, `connect` blocks, and threads. Then the snippet returns after `patience` seconds with the
    waiting lines, and the function keeps running between snippets. An idle HTTP connection does survive.
-3. The event loop's clock advances while the session is saved.
+3. The event loop's clock advances while the session is saved. `missed_events.py` orders what came meanwhile.
 4. A snippet cannot return during `time.sleep`, so that call first reports its line to the host.
 5. A saved session includes its interpreter, and later hosts resume it. So the interface for the host (names,
    arguments and report keys) must stay backward compatible.
@@ -38,7 +38,13 @@ from collections.abc import Coroutine
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, TypeVar, cast
 
-from wetware.base.guest_protocol.function_protocol import CHECKPOINT_OUTCOME, KEEPS_RETRY_KEYS
+from wetware.base.guest_protocol.function_protocol import (
+    ANSWER_TIMES,
+    CHECKPOINT_OUTCOME,
+    IS_BACKING_OFF,
+    KEEPS_RETRY_KEYS,
+    NEXT_REPLY_TIME,
+)
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import Packed, opened
 from wetware.base.typed_values.packing import pack
@@ -47,9 +53,10 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import to_sendable
 from wetware.errors import LimitError, LocalError
 from wetware.guest import display, host, snapshot_resources, threads, unstarted
-from wetware.guest.call_retries import RetryingObject, RetryPolicy
+from wetware.guest.call_retries import DELAYED_CALLS, RetryingObject, RetryPolicy
 from wetware.guest.host_objects import GrantedObject
 from wetware.guest.http_connections import describe_idle_connection
+from wetware.guest.missed_events import MissedEvents
 from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
@@ -67,6 +74,8 @@ __all__ += ["checkpoint", "continue_as_new", "retrying"]
 
 MIN_SUSPEND_SECONDS: Final = 1.0
 """The shortest wait for which a function is suspended."""
+OVERDUE_REPORT_SECONDS: Final = 0.05
+"""How often a function asks the host whether a timer that is held back may expire."""
 CHECKPOINT_TIMEOUT_SECONDS: Final = 30.0
 """How long a checkpoint waits for the calls, requests and threads of other tasks."""
 MAX_BACKOFF_SECONDS: Final = 300.0
@@ -118,6 +127,8 @@ class _DurableFunctionState:
         self._loop = loop
         self._waits: dict[str, _ExternalWait] = {}
         self._count = 0
+        self._reported_count = 0
+        self._missed = MissedEvents(loop, self._deliver, self._has_new_waits)
         self._ended_at = 0.0  # the end of the last turn, by the wall clock and by the loop's clock
         self._loop_ended_at = 0.0
         self._clock_offset = 0.0
@@ -174,10 +185,17 @@ class _DurableFunctionState:
         cpu_clocks.keep_monotonic()
         if self._saved_underscore:  # the interpreter has stored the previous snippet's value under this name
             self._globals["_"] = self._saved_underscore.pop()
-        for number, content in answers.items():
-            wait = self._waits.get(number)
-            if wait is not None and not wait.answer.done():
-                wait.answer.set_result(content)
+        self._missed.resume(
+            {
+                number: answers[number]
+                for number in answers
+                if number in self._waits and number not in self._missed.answers
+            },
+            answers.get(ANSWER_TIMES),
+            answers.get(NEXT_REPLY_TIME, math.inf),
+        )
+        if self._missed.is_overdue:
+            report_interval = min(report_interval, OVERDUE_REPORT_SECONDS)
         self.keeps_retry_keys = KEEPS_RETRY_KEYS in answers
         self._update_checkpoints(answers.get(CHECKPOINT_OUTCOME))
         self._turn_ended = loop.create_future()
@@ -195,6 +213,14 @@ class _DurableFunctionState:
         self._defer_outputs_until_result()
         cpu_clocks.keep_monotonic()
         return self._build_status_report()
+
+    def _deliver(self, number: str, answer: object) -> None:
+        wait = self._waits.get(number)
+        if wait is not None and not wait.answer.done():
+            wait.answer.set_result(answer)
+
+    def _has_new_waits(self) -> bool:
+        return any(int(number) > self._reported_count for number in self._waits)
 
     def _update_checkpoints(self, outcome: str | None) -> None:
         """End the checkpoints that were saved, have failed, or have waited for too long."""
@@ -252,10 +278,16 @@ class _DurableFunctionState:
         is_checkpoint = rests and bool(self._checkpoints)
         # To a node of 0.4.0, a checkpoint is a timer that has expired.
         due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
+        if rests:
+            self._missed.park_timers()
+        self._reported_count = self._count
+        # The host would send an answer that is held back again and again.
+        waits = {number: wait for number, wait in self._waits.items() if number not in self._missed.answers}
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
-            "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
-            "approvals": [number for number, wait in self._waits.items() if wait.approval],
+            "asks": {number: [wait.to, wait.what] for number, wait in waits.items()},
+            "approvals": [number for number, wait in waits.items() if wait.approval],
+            IS_BACKING_OFF: bool(DELAYED_CALLS),
             "rests": rests,
             "checkpoint": is_checkpoint,
             "stays": [*_thread_blockers(), *(self._suspend_blockers or ())][:MAX_REPORTED_LINES],
@@ -272,8 +304,14 @@ class _DurableFunctionState:
         """Return control to the host if the function can be suspended, and return True in that case.
 
         The event loop calls this when it is idle. The result is also True if idle pool workers were ended
-        instead, or a checkpoint has failed.
+        instead, or a checkpoint has failed, or missed events were released.
         """
+        if self._missed and self._has_only_long_waits():
+            if self._missed.is_overdue and self._has_new_waits():
+                self._on_function_done()
+            else:
+                self._missed.stop_waiting_for_replies()
+            return True
         if self._can_suspend():
             self._on_function_done()
             return True
@@ -306,7 +344,7 @@ class _DurableFunctionState:
     def _can_suspend(self) -> bool:
         """Return whether everything that the function is waiting for can be restored from a saved session."""
         # In this order, because a thread can schedule a callback and end between the two checks.
-        if threads.has_other_threads() or not self._has_only_long_waits():
+        if self._missed or threads.has_other_threads() or not self._has_only_long_waits():
             return False
         # It takes a system call for each descriptor. So a wait uses this snippet's earlier answer, but a
         # checkpoint must neither fail nor succeed by that.

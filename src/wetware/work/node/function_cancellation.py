@@ -5,7 +5,8 @@ not undo them. It first *catches up*: it repeats the turn from its journal. Inva
 
 1. While it catches up, its new calls and requests are held, and those are never sent.
 2. It has caught up at the first of them, or once no stored reply is left for it to reach.
-3. Waiting for calls extends the time for cleanup, by at most `MAX_CLEANUP_WAIT_SECONDS`.
+3. Waiting for calls, or between their attempts, extends the time for cleanup, by at most
+   `MAX_CLEANUP_WAIT_SECONDS`.
 
 Tests: `tests/work/test_function_cancellation.py`.
 """

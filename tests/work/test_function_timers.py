@@ -1,0 +1,147 @@
+"""The timers of a durable function whose turn runs late, or is repeated."""
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from interrupted_functions import function_node
+from memory_cluster import WAIT_SECONDS
+from waiting import until
+
+import wetware
+from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES
+from wetware.work.node import function_step
+
+pytestmark = PYTHON_GUESTS
+
+TWO_ANSWERS = """
+from wetware.guest.functions import begin, expect, go_on, result, set_clock_ahead
+import asyncio
+set_clock_ahead(0)
+
+async def f():
+    seen = []
+    try:
+        async with asyncio.timeout(3600):
+            seen.append(await asyncio.wait_for(expect(), 3600))
+            seen.append(await expect())
+    except TimeoutError:
+        seen.append("timed out")
+    await asyncio.wait_for(asyncio.sleep(0.01), 600)  # a new timer gets its full time
+    return seen
+
+await begin("f", f, [], {}, 60)
+"""
+
+
+@pytest.fixture
+async def rig(tmp_path):
+    async with function_node(tmp_path) as rig:
+        yield rig
+
+
+@pytest.mark.slow
+async def test_answer_wins_only_if_it_was_accepted_before_the_deadline(tmp_path):
+    async with wetware.Node(blob_dir=tmp_path / "blobs") as node:
+        async with node.interpreter() as python:
+            deadline = (await python.run(TWO_ANSWERS)).value["until"]
+            saved = await python.save()
+        for offsets, expected in [
+            ([-600, -300], ["1", "2"]),
+            ([-600, 600], ["1", "timed out"]),
+            ([600], ["timed out"]),
+        ]:
+            async with node.interpreter(start=saved) as python:
+                await python.run("set_clock_ahead(7200)")
+                for number, offset in zip("12", offsets, strict=False):
+                    answers = {number: number, ANSWER_TIMES: {number: deadline + offset}}
+                    report = (await python.run(f"await go_on({answers}, 60)")).value
+                while not report.get("done"):
+                    report = (await python.run("await go_on({}, 60)")).value
+                assert (await python.run("result()")).value == expected
+
+
+SPAN = """
+import asyncio
+
+async def f():
+    try:
+        async with asyncio.timeout(3600):
+            await checkpoint()
+            await app.do("reserve")
+            await app.do("ship")
+            {last}
+    except TimeoutError:
+        return "timed out"
+    await app.gate()
+    return "shipped"
+"""
+
+
+@pytest.mark.parametrize(
+    ("last", "expected"), [("pass", "shipped"), ("await app.gate(); await app.slow('never')", "timed out")]
+)
+@pytest.mark.slow
+async def test_deadline_that_passes_during_an_outage_waits_for_the_stored_replies(
+    rig, monkeypatch, last, expected
+):
+    await rig.start(SPAN.format(last=last))
+    await rig.reached(lambda: rig.app.gates[""])
+    later = "__import__('wetware.guest.functions').guest.functions.set_clock_ahead(7200)\n"
+    monkeypatch.setattr(function_step, "RESUME_SNIPPET", later + function_step.RESUME_SNIPPET)
+    await rig.interrupt()
+    assert await rig.value() == expected
+    assert (rig.app.calls[:2], rig.app.calls.count("ship"), await rig.warnings()) == (
+        ["reserve", "ship"],
+        1,
+        [],
+    )
+
+
+@pytest.mark.parametrize("ending", ["pass", "await expect()"])
+@pytest.mark.slow
+async def test_other_calls_of_a_repeated_turn_are_reported_in_stderr(rig, ending):
+    await rig.start(f"async def f(): import uuid; await app.do(uuid.uuid4().hex); await app.gate(); {ending}")
+    await rig.interrupt_at_gate()
+    if ending != "pass":
+        await until(lambda: rig.functions.state("f"), lambda state: state.asks and state.state == "waiting")
+        await rig.functions.answer("f/1")
+    stderr = (await rig.functions.wait("f")).stderr
+    [warning] = await rig.warnings()
+    assert stderr == f"warning: {warning}\n"
+    assert "before acting on a timeout" in warning
+
+
+@pytest.mark.slow
+async def test_stored_reply_that_loses_to_a_timeout_counts_as_skipped(rig, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.reply_order.ORDER_TIMEOUT_SECONDS", WAIT_SECONDS)
+    await rig.node.cap_store.set("cluster/is_repeated", lambda _random: bool(rig.app.gates[""]))
+    source = """
+async def f():
+    import asyncio, uuid
+    seconds = 0.3 if await is_repeated(uuid.uuid4().hex) else None
+    try:
+        await asyncio.wait_for(app.do("pay"), seconds)
+    except TimeoutError:
+        return
+    await app.gate()
+"""
+    await rig.start(source, capabilities={"is_repeated": "cluster/is_repeated"})
+    await rig.interrupt_at_gate()
+    assert "skipped 2 completed" in (await rig.functions.wait("f")).stderr
+
+
+@pytest.mark.slow
+async def test_delays_of_retrying_do_not_use_up_the_time_for_cleanup(rig, monkeypatch):
+    deadlines = []
+    cancellation = function_step.Cancellation
+    deadline = cancellation.deadline.fget
+    monkeypatch.setattr(
+        cancellation, "deadline", property(lambda self: deadlines.append(deadline(self)) or deadlines[-1])
+    )
+    await rig.start(
+        "async def f():\n  try: await app.gate()\n  finally: await retrying(app, backoff='5m').fail('undo')"
+    )
+    await rig.reached(lambda: rig.app.gates[""])
+    await rig.functions.cancel("f")
+    await rig.reached(lambda: rig.app.calls)
+    # The deadline keeps moving, although no call is in progress.
+    await rig.reached(lambda: len({each for each in deadlines if each < float("inf")}) > 6)
