@@ -573,7 +573,7 @@ class Cluster:
             session = self._sessions.make(account, grant, keyless_sender)
             if self.peers.is_client(account, connection):
                 allow_pauses(connection, account)  # only now, or a stranger could keep a silent connection
-                self._backlogs().include(connection.link.peer.connection)
+                self._backlogs().include(connection.link.peer.connection, str(account))
             return session
 
         return Terminal(channel_of(connection), self.policy, make_session)

@@ -201,6 +201,18 @@ def test_patient_calls_never_fail_and_leave_room_for_other_capabilities():
     assert not any(answer.failure for answer in answers)
 
 
+def test_calls_that_have_found_the_reserve_taken_use_it_later():
+    chain = Chain(5, near=Limits(calls_out=64, patient_interface=INTERFACE))
+    _polls = [call(chain.targets[0]) for _ in range(100)]
+    chain.settle()
+    others = [call(target) for target in chain.targets[1:]]
+    for _ in others:
+        chain.wait(1)
+        for index in range(1, 5):
+            chain.answer_all(index)
+    assert all(answer.done for answer in others)
+
+
 def test_probe_reaches_no_check_and_no_receiver_without_an_unread_call():
     checked = []
     chain = Chain(1, near=NODE, far=GUEST, wrap=Membrane(checked.append).wrap_hook)

@@ -17,15 +17,14 @@ async def test_unread_replies_of_all_clients_share_the_free_memory(monkeypatch):
     memory = NodeMemory(40 * MIB)
     backlogs = ClientBacklogs(memory)
     vat = Vat(options=Options(limits=Limits(send_bytes=MIB)))
-    pipes = [vat.pipe(lambda _: False, lambda: None)[1] for _ in range(3)]
-    for pipe in pipes:
-        backlogs.include(pipe.peer.connection)
+    pipes = [vat.pipe(lambda _: False, lambda: None)[1] for _ in range(4)]
+    for pipe, account in zip(pipes, ["ada", "ada", "bob", "eve"], strict=True):
+        backlogs.include(pipe.peer.connection, account)
         pipe.send([b"fills the transport"])
         while pipe.peer.connection.can_buffer(MIB):
             pipe.send([bytes(MIB)])
-    assert pipes[0].waiting == MIB + FREE_SHARED_BYTES + 20 * MIB
-    assert [pipe.waiting for pipe in pipes[1:]] == [2 * MIB] * 2
-    assert memory.committed == 20 * MIB
+    assert [pipe.waiting // MIB for pipe in pipes] == [13, 2, 12, 2]
+    assert memory.committed == 24 * MIB - FREE_SHARED_BYTES
     for pipe in pipes:
         pipe.kill("the client has gone")
     await until(lambda: not memory.committed)

@@ -7,7 +7,7 @@ from memory_cluster import WAIT_SECONDS
 from waiting import until
 
 import wetware
-from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES
+from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES, NEXT_REPLY_TIME
 from wetware.work.node import function_step
 
 pytestmark = PYTHON_GUESTS
@@ -57,6 +57,40 @@ async def test_answer_wins_only_if_it_was_accepted_before_the_deadline(tmp_path)
                 while not report.get("done"):
                     report = (await python.run("await go_on({}, 60)")).value
                 assert (await python.run("result()")).value == expected
+
+
+OLDER_REPLY = """
+from wetware.guest.functions import begin, expect, go_on, result, set_clock_ahead
+import asyncio, threading
+set_clock_ahead(0)
+
+async def f():
+    start, cancel = asyncio.ensure_future(expect()), asyncio.ensure_future(expect())
+    try:
+        async with asyncio.timeout(3600):
+            await start
+            threading.Thread(target=(finish := threading.Event()).wait).start()
+            await asyncio.sleep(1.2)  # long, but the thread prevents a suspension
+            finish.set()
+    except TimeoutError:
+        return "timed out"
+    return "cancelled" if cancel.done() else "shipped"
+
+await begin("f", f, [], {}, 60)
+"""
+
+
+@pytest.mark.slow
+async def test_timer_and_answer_wait_for_an_older_reply_while_the_function_cannot_be_suspended(tmp_path):
+    async with wetware.Node(blob_dir=tmp_path / "blobs") as node, node.interpreter() as python:
+        report = (await python.run(OLDER_REPLY)).value
+        deadline = report["until"]
+        await python.run("set_clock_ahead(7200)")
+        times = {"1": deadline - 900, "2": deadline - 100}
+        answers = {"1": "go", "2": "cancel", ANSWER_TIMES: times, NEXT_REPLY_TIME: deadline - 500}
+        while not report.get("done"):
+            report = (await python.run(f"await go_on({answers}, 60)")).value
+        assert (await python.run("result()")).value == "shipped"
 
 
 SPAN = """

@@ -274,7 +274,7 @@ class _DurableFunctionState:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True} if self.successor is None else {"done": True, "successor": self.successor}
-        rests = self._can_suspend()
+        rests = not self._missed and self._can_suspend()
         is_checkpoint = rests and bool(self._checkpoints)
         # To a node of 0.4.0, a checkpoint is a timer that has expired.
         due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
@@ -309,10 +309,12 @@ class _DurableFunctionState:
         if self._missed and self._has_only_long_waits():
             if self._missed.is_overdue and self._has_new_waits():
                 self._on_function_done()
-            else:
+                return True
+            # Otherwise the interrupted attempt has slept here too, and its later replies are still to come.
+            if self._can_suspend():
                 self._missed.stop_waiting_for_replies()
-            return True
-        if self._can_suspend():
+                return True
+        if not self._missed and self._can_suspend():
             self._on_function_done()
             return True
         if self._checkpoints and not threads.has_other_threads() and self._has_only_long_waits():
@@ -344,7 +346,7 @@ class _DurableFunctionState:
     def _can_suspend(self) -> bool:
         """Return whether everything that the function is waiting for can be restored from a saved session."""
         # In this order, because a thread can schedule a callback and end between the two checks.
-        if self._missed or threads.has_other_threads() or not self._has_only_long_waits():
+        if threads.has_other_threads() or not self._has_only_long_waits():
             return False
         # It takes a system call for each descriptor. So a wait uses this snippet's earlier answer, but a
         # checkpoint must neither fail nor succeed by that.

@@ -6,7 +6,7 @@ answer or the reply that it guards had come in time. Invariants:
 1. The loop's clock always shows the present. Only timers from before a suspension are held back, so the ones
    that the function starts afterwards get their full time.
 2. The function reacts to an event before it gets one of the other kind.
-3. A timer waits for the stored replies that are older than its deadline, unless the function is at rest.
+3. A timer or an answer waits for the stored replies that are older, unless the function is at rest.
 4. A saved function has only parked timers here, and any node's next snippet restores them.
 
 Tests: `tests/work/test_function_timers.py`.
@@ -104,7 +104,9 @@ class MissedEvents:
 
     def _may_release_first(self) -> bool:
         at, what = self._events[0]
-        if isinstance(what, str) or what.cancelled():
+        if isinstance(what, str):
+            return at <= self._next_reply_at
+        if what.cancelled():
             return True
         # The answer to a new wait may have been accepted before this deadline too.
         return at <= self._next_reply_at and not (self.is_overdue and self._has_new_waits())

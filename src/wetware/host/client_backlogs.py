@@ -26,27 +26,31 @@ def _excess_bytes(connection: Connection) -> int:
 
 
 class ClientBacklogs:
-    """Bounds the unsent bytes of all clients' connections together, by the node's free memory."""
+    """Bounds the unsent bytes of all clients' connections together, by the node's free memory.
+
+    One account gets half of that, or it could make the others lose their replies.
+    """
 
     def __init__(self, memory: NodeMemory) -> None:
         self._charge = SharedCharge(memory)
-        self._behind: set[Connection] = set()
+        self._behind: dict[Connection, str] = {}  # with their accounts
         self._timer: asyncio.TimerHandle | None = None
 
-    def include(self, connection: Connection) -> None:
-        """Apply the bound to a connection."""
-        connection.spare_bytes = partial(self._spare_bytes, connection)
+    def include(self, connection: Connection, account: str) -> None:
+        """Apply the bound to a connection of an account."""
+        connection.spare_bytes = partial(self._spare_bytes, connection, account)
 
-    def _spare_bytes(self, connection: Connection) -> int:
+    def _spare_bytes(self, connection: Connection, account: str) -> int:
         if _excess_bytes(connection) <= 0:
             return sys.maxsize
-        self._behind.add(connection)
+        self._behind[connection] = account
         total = self._measure()
-        return self._charge.limit - total
+        own = sum(_excess_bytes(each) for each, owner in self._behind.items() if owner == account)
+        return min(self._charge.limit - total, self._charge.limit // 2 - own)
 
     def _measure(self) -> int:
         """Charge for the current backlogs, and return their size. Repeated until they are gone."""
-        self._behind = {each for each in self._behind if _excess_bytes(each) > 0}
+        self._behind = {each: owner for each, owner in self._behind.items() if _excess_bytes(each) > 0}
         total = sum(map(_excess_bytes, self._behind))
         self._charge.resize(total)
         if self._behind and self._timer is None:

@@ -199,7 +199,7 @@ class FlowControl:
             queue.seconds = queue.seconds + 1 if queue.waiting else 0
             if queue.seconds >= REPORT_SECONDS:
                 stuck += len(queue.waiting)
-            if queue.waiting and next(iter(queue.waiting)).handoffs:
+            if queue.waiting:  # its handoffs may be overdue, or a reserve may let it pass the others by now
                 self._due[queue] = None
         for shortage in self.room.shortages:
             if shortage.tick():
