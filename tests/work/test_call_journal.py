@@ -257,7 +257,7 @@ async def test_reply_over_the_quota_is_delivered_without_the_journal(tmp_path):
         await rig.interrupt_at_gate()
         await rig.value()
         assert rig.app.calls == ["small", "big", "big"]
-        assert "exceeds its quota" in (warning := (await rig.warnings())[0])
+        assert "three quarters of its quota" in (warning := (await rig.warnings())[0])
         assert warning.startswith("the reply of app.do was not stored")
 
 

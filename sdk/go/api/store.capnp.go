@@ -197,6 +197,26 @@ func (c Store) RemoveMember(ctx context.Context, params func(Store_removeMember_
 
 }
 
+func (c Store) Remake(ctx context.Context, params func(Store_remake_Params) error) (Store_remake_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      9,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "remake",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 2}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Store_remake_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Store_remake_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Store) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -287,6 +307,8 @@ type Store_Server interface {
 	Status(context.Context, Store_status) error
 
 	RemoveMember(context.Context, Store_removeMember) error
+
+	Remake(context.Context, Store_remake) error
 }
 
 // Store_NewServer creates a new Server from an implementation of Store_Server.
@@ -305,7 +327,7 @@ func Store_ServerToClient(s Store_Server) Store {
 // This can be used to create a more complicated Server.
 func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 9)
+		methods = make([]server.Method, 0, 10)
 	}
 
 	methods = append(methods, server.Method{
@@ -413,6 +435,18 @@ func Store_Methods(methods []server.Method, s Store_Server) []server.Method {
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.RemoveMember(ctx, Store_removeMember{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xda182c6dd6978577,
+			MethodID:      9,
+			InterfaceName: "store.capnp:Store",
+			MethodName:    "remake",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Remake(ctx, Store_remake{call})
 		},
 	})
 
@@ -570,6 +604,23 @@ func (c Store_removeMember) Args() Store_removeMember_Params {
 func (c Store_removeMember) AllocResults() (Store_removeMember_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
 	return Store_removeMember_Results(r), err
+}
+
+// Store_remake holds the state for a server call to Store.remake.
+// See server.Call for documentation.
+type Store_remake struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Store_remake) Args() Store_remake_Params {
+	return Store_remake_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Store_remake) AllocResults() (Store_remake_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Store_remake_Results(r), err
 }
 
 // Store_List is a list of Store.
@@ -2187,6 +2238,199 @@ type Store_removeMember_Results_Future struct{ *capnp.Future }
 func (f Store_removeMember_Results_Future) Struct() (Store_removeMember_Results, error) {
 	p, err := f.Future.Ptr()
 	return Store_removeMember_Results(p.Struct()), err
+}
+
+type Store_remake_Params capnp.Struct
+
+// Store_remake_Params_TypeID is the unique identifier for the type Store_remake_Params.
+const Store_remake_Params_TypeID = 0xfe63ce14de708f3f
+
+func NewStore_remake_Params(s *capnp.Segment) (Store_remake_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Store_remake_Params(st), err
+}
+
+func NewRootStore_remake_Params(s *capnp.Segment) (Store_remake_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
+	return Store_remake_Params(st), err
+}
+
+func ReadRootStore_remake_Params(msg *capnp.Message) (Store_remake_Params, error) {
+	root, err := msg.Root()
+	return Store_remake_Params(root.Struct()), err
+}
+
+func (s Store_remake_Params) String() string {
+	str, _ := text.Marshal(0xfe63ce14de708f3f, capnp.Struct(s))
+	return str
+}
+
+func (s Store_remake_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_remake_Params) DecodeFromPtr(p capnp.Ptr) Store_remake_Params {
+	return Store_remake_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_remake_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_remake_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_remake_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_remake_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_remake_Params) Origin() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Store_remake_Params) HasOrigin() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_remake_Params) OriginBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Store_remake_Params) SetOrigin(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Store_remake_Params) Prefix() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s Store_remake_Params) HasPrefix() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Store_remake_Params) PrefixBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s Store_remake_Params) SetPrefix(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
+func (s Store_remake_Params) ReadOnly() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Store_remake_Params) SetReadOnly(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Store_remake_Params_List is a list of Store_remake_Params.
+type Store_remake_Params_List = capnp.StructList[Store_remake_Params]
+
+// NewStore_remake_Params creates a new list of Store_remake_Params.
+func NewStore_remake_Params_List(s *capnp.Segment, sz int32) (Store_remake_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
+	return capnp.StructList[Store_remake_Params](l), err
+}
+
+// Store_remake_Params_Future is a wrapper for a Store_remake_Params promised by a client call.
+type Store_remake_Params_Future struct{ *capnp.Future }
+
+func (f Store_remake_Params_Future) Struct() (Store_remake_Params, error) {
+	p, err := f.Future.Ptr()
+	return Store_remake_Params(p.Struct()), err
+}
+
+type Store_remake_Results capnp.Struct
+
+// Store_remake_Results_TypeID is the unique identifier for the type Store_remake_Results.
+const Store_remake_Results_TypeID = 0xf60fd006753d090f
+
+func NewStore_remake_Results(s *capnp.Segment) (Store_remake_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Store_remake_Results(st), err
+}
+
+func NewRootStore_remake_Results(s *capnp.Segment) (Store_remake_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1})
+	return Store_remake_Results(st), err
+}
+
+func ReadRootStore_remake_Results(msg *capnp.Message) (Store_remake_Results, error) {
+	root, err := msg.Root()
+	return Store_remake_Results(root.Struct()), err
+}
+
+func (s Store_remake_Results) String() string {
+	str, _ := text.Marshal(0xf60fd006753d090f, capnp.Struct(s))
+	return str
+}
+
+func (s Store_remake_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Store_remake_Results) DecodeFromPtr(p capnp.Ptr) Store_remake_Results {
+	return Store_remake_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Store_remake_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Store_remake_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Store_remake_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Store_remake_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Store_remake_Results) Store() Store {
+	p, _ := capnp.Struct(s).Ptr(0)
+	return Store(p.Interface().Client())
+}
+
+func (s Store_remake_Results) HasStore() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Store_remake_Results) SetStore(v Store) error {
+	if !v.IsValid() {
+		return capnp.Struct(s).SetPtr(0, capnp.Ptr{})
+	}
+	seg := s.Segment()
+	in := capnp.NewInterface(seg, seg.Message().CapTable().Add(capnp.Client(v)))
+	return capnp.Struct(s).SetPtr(0, in.ToPtr())
+}
+
+// Store_remake_Results_List is a list of Store_remake_Results.
+type Store_remake_Results_List = capnp.StructList[Store_remake_Results]
+
+// NewStore_remake_Results creates a new list of Store_remake_Results.
+func NewStore_remake_Results_List(s *capnp.Segment, sz int32) (Store_remake_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 0, PointerCount: 1}, sz)
+	return capnp.StructList[Store_remake_Results](l), err
+}
+
+// Store_remake_Results_Future is a wrapper for a Store_remake_Results promised by a client call.
+type Store_remake_Results_Future struct{ *capnp.Future }
+
+func (f Store_remake_Results_Future) Struct() (Store_remake_Results, error) {
+	p, err := f.Future.Ptr()
+	return Store_remake_Results(p.Struct()), err
+}
+func (p Store_remake_Results_Future) Store() Store {
+	return Store(p.Future.Field(0, nil).Client())
 }
 
 type Lease capnp.Client

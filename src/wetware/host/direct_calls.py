@@ -31,7 +31,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 from wetware.base.steps import QUEUES, Place
 from wetware.capnp.client import hook_of
 from wetware.capnp.pending import when_done
-from wetware.capnp.rpc.core.answers import unread_replies_message
 from wetware.capnp.rpc.core.capability import Answer
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.local import LocalCap
@@ -41,6 +40,7 @@ from wetware.capnp.rpc.exceptions import (
     FailedError,
     OverloadedError,
     encode_error_for_peer,
+    unread_replies_message,
 )
 from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.server_base import ServerBase

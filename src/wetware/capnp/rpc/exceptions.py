@@ -45,6 +45,7 @@ __all__ = [
     "UnimplementedError",
     "call_error",
     "encode_error_for_peer",
+    "unread_replies_message",
 ]
 
 EXCEPTION_KINDS: Final = ("failed", "overloaded", "disconnected", "unimplemented")
@@ -183,3 +184,11 @@ def _sanitize_reason(text: str) -> str:
     """
     text = text[:MAX_REASON_LENGTH].replace("\0", "?")
     return text.encode("utf-8", "backslashreplace").decode()
+
+
+def unread_replies_message(size: int) -> str:
+    """Return the error message that replaces a reply, because `size` bytes already wait for the caller."""
+    return (
+        f"the caller is not reading fast enough: {size} bytes are queued for it, so this result was dropped. "
+        "Request fewer large results at once, or give a sandboxed caller more memory"
+    )

@@ -39,7 +39,13 @@ from wetware.capnp.rpc.core.wire import (
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import FailedError, OverloadedError, ProtocolError, encode_error_for_peer
+from wetware.capnp.rpc.exceptions import (
+    FailedError,
+    OverloadedError,
+    ProtocolError,
+    encode_error_for_peer,
+    unread_replies_message,
+)
 from wetware.capnp.wire.message_reader import MessageReader, Sender
 from wetware.errors import WetwareError
 
@@ -51,7 +57,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.connection import Connection
 
-__all__ = ["AnswerEntry", "Answers", "unread_replies_message"]
+__all__ = ["AnswerEntry", "Answers"]
 
 _OVERLOADED_KIND = 1
 _MAX_SURVIVING_CALLS = 32
@@ -475,14 +481,6 @@ class Answers:
         ):
             return "the call would exceed the limit on imported capabilities; release some"
         return None
-
-
-def unread_replies_message(size: int) -> str:
-    """Return the error message that replaces a reply, because `size` bytes already wait for the caller."""
-    return (
-        f"the caller is not reading fast enough: {size} bytes are queued for it, so this result was dropped. "
-        "Request fewer large results at once, or give a sandboxed caller more memory"
-    )
 
 
 def _broken_cap_for_missing_answer() -> Cap:
