@@ -81,6 +81,12 @@ class Peer:
         print("deaf", flush=True)
         time.sleep(3600)  # noqa: ASYNC251 - it never reads again
 
+    async def pass_on(self, other, me, content):
+        return await other.call_back(me, content)
+
+    async def call_back(self, me, content):
+        return await me.put("a", 0, content)
+
     async def call_past(self, stalled, healthy):
         tasks = [asyncio.create_task(stalled.put("a", number)) for number in range(2000)]
         await asyncio.sleep(0)
@@ -117,6 +123,15 @@ async def test_actor_sends_more_in_one_burst_than_its_memory_could_hold_encoded(
         receiver = Peer()
         assert await sender.flood(leash(exported(receiver)), 20, LARGE) == {LARGE}
         assert receiver.take_counts() == {"a": 20}
+
+
+async def test_large_calls_that_return_to_their_actor_do_not_end_it(node):
+    content = bytes(LARGE)
+    async with await node.actor(Peer) as first, await node.actor(Peer) as second:
+        calls = (first.pass_on(second, first, content) for _ in range(20))
+        ends = await asyncio.gather(*calls, return_exceptions=True)
+        assert all(end == LARGE or isinstance(end, LimitError | RuntimeError) for end in ends)
+        assert await first.put("b", 0) == 0
 
 
 async def test_waiting_call_has_its_arguments_as_they_were_when_it_was_made(node):

@@ -146,7 +146,9 @@ async def _call_host_object(
             if deferred is not None:
                 reply = await send_deferred(client, deferred)
             elif direct is None:
-                reply = await call_over_rpc(client, method, arguments, handles, conventions)
+                calling = call_over_rpc(client, method, arguments, handles, conventions)
+                del arguments  # or they would take memory until the reply
+                reply = await calling
             else:
                 reply = await _calls_of(loop).take_reply(number=int(direct[1:]))
         return await outcome_of(reply, method, conventions)

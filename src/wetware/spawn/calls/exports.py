@@ -313,9 +313,11 @@ async def call_over_rpc(
         try:
             if handles:
                 sent = cast("list[HostObject]", await capabilities_of(handles, conventions))
-                reply = await callee.call(method=method, arguments=arguments, handles=sent)
+                pending = callee.call(method=method, arguments=arguments, handles=sent)
             else:
-                reply = await callee.call(method=method, arguments=arguments)
+                pending = callee.call(method=method, arguments=arguments)
+            del arguments  # the message has a copy, and a guest may have many large calls in progress
+            reply = await pending
         except UnimplementedError as error:
             raise not_an_object(error) from None
     if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
