@@ -146,6 +146,39 @@ def test_standard_collections_convert_and_hide_fields():
     assert to_sendable(given) == [[[1, 2]], [0, 1], {"a": [2]}, range(10**30)]
 
 
+def test_typed_collections_hide_fields_and_their_items_are_checked():
+    class Queue(pydantic.BaseModel):
+        members: collections.deque[Account]
+
+    account = Account(since=dt.date.min, other="hidden")
+    for value, hint in [
+        (Queue(members=[account]), object),
+        (collections.deque([account]), collections.deque[Account]),
+        (
+            collections.defaultdict(list, a=[{"since": dt.date.min, "other": "hidden"}]),
+            dict[str, list[Account]],
+        ),
+    ]:
+        assert "hidden" not in repr(sent(value, hint).plain)
+    counts, recent = collections.Counter("aab"), collections.deque([1], 2)
+    for value, hint, expected in [
+        (counts, collections.Counter[str], counts),
+        (counts, collections.abc.Mapping[str, float], counts),
+        (recent, collections.deque[float] | None, recent),
+        (recent, list[int], [1]),
+    ]:
+        assert (type(found := as_declared(value, hint)), found) == (type(expected), expected)
+    for value, hint in [
+        (counts, dict[str, str]),
+        (collections.Counter(a="b"), collections.Counter[str]),
+        (counts, collections.abc.Iterable[int]),
+        (recent, collections.abc.Sequence[str]),
+        (recent, dict),
+    ]:
+        with pytest.raises(TypedValueError):
+            as_declared(value, hint)
+
+
 def test_annotation_checks_the_items_of_typed_values():
     assert as_declared(received(sent((Guest("ada"),))), list[User | Guest]) == [Guest("ada")]
     for value, hint in [
@@ -237,6 +270,8 @@ HOSTILE = {
     "exponent": ("1e999999999", ["as", ["decimal"], None]),
     "zone": ("2027-01-01", ["as", ["datetime", "../../etc/passwd", None, 0], None]),
     "other instant": ("2027-01-01T00:00+09:00", ["as", ["datetime", "UTC", None, 0], None]),
+    "factory": ({}, ["as", ["defaultdict", "exit"], None]),
+    "dropped items": ([1, 2], ["as", ["deque", 1], None]),
     "class": ("id", ["as", ["os.system"], None]),
     "wide text": (["a"] * 100, ["as", ["numpy", "array", "<U9999999", 100], None]),
     "empty axis": ([], ["as", ["numpy", "array", "<f8", 0, 1 << 30], None]),

@@ -64,6 +64,10 @@ def value(rng, depth=3):
         [
             items,
             tuple(items),
+            collections.deque(items, rng.choice([None, 3])),
+            collections.OrderedDict(zip("cba", items, strict=False)),
+            collections.defaultdict(rng.choice([None, list, set, int]), enumerate(items)),
+            collections.Counter(scalar(rng) for _ in items),
             {scalar(rng) for _ in items},
             {(at, scalar(rng), frozenset({scalar(rng)})): item for at, item in enumerate(items)},
             [{"a": item, "b": scalar(rng)} for item in items],
@@ -83,7 +87,7 @@ def unlisted():
     cycle += [cycle, cycle]
     return [
         *(object(), ValueError(), len, iter(()), 1j, range(2), bytearray(1), Path("a"), Decimal("NaN")),
-        *(collections.Counter("a"), collections.deque(), {}.keys(), array.array("i"), cycle),
+        *(collections.ChainMap(), collections.defaultdict(tuple), {}.keys(), array.array("i"), cycle),
         *(type("Text", (str,), {})("a"), {dt.date.min: 1, "0001-01-01": 2}, {Order(Decimal(1)): 1}),
     ]
 
@@ -95,6 +99,10 @@ def describe(given):
     if type(given) in (list, tuple, dict):
         parts = given.items() if type(given) is dict else given
         return f"{type(given).__name__}({', '.join(map(describe, parts))})"
+    if isinstance(given, dict | collections.deque):
+        parts = dict(given) if isinstance(given, dict) else list(given)
+        detail = getattr(given, "maxlen", getattr(given, "default_factory", None))
+        return f"{type(given).__name__}({detail}, {describe(parts)})"
     if hasattr(given, "note"):
         return f"Order {describe([given.total, given.items, given.colour, given.note])}"
     return repr(given)

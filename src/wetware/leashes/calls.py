@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import count, islice
 from typing import Final, cast
@@ -109,7 +110,7 @@ def _as_plain_data(value: object) -> object:
         return str(value)
     if isinstance(value, Record | EnumMember):
         return _as_plain_data(value.__plain__())
-    if isinstance(value, set | frozenset):
+    if isinstance(value, set | frozenset | deque):
         return list(islice(value, MAX_ITEMS + 1))
     name = full_name(type(value))
     if name in SPLITTERS or name in ("pandas.Timestamp", "pandas.Timedelta"):

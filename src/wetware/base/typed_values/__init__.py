@@ -14,7 +14,7 @@ Stored work contains shapes, so their meaning must never change.
 
 Nodes store and forward both parts (`envelope.py`), and only the final receiver builds the value. `packing.py`
 takes a value apart, and `unpacking.py` builds it within the bounds of `budget.py`. Those two handle
-containers, enums and records themselves; `scalars.py`, `arrays.py` and `frames.py` have the other types.
-`stand_ins.py` replaces the classes that a receiver has not named. Calls use `calls.py`, snippets
-`sandbox/typed_runs.py`, and durable work `work/stored_values.py`.
+built-in containers, enums and records themselves; `containers.py`, `scalars.py`, `arrays.py` and `frames.py`
+have the other types. `stand_ins.py` replaces the classes that a receiver has not named. Calls use `calls.py`,
+snippets `sandbox/typed_runs.py`, and durable work `work/stored_values.py`.
 """

@@ -14,7 +14,7 @@ from functools import lru_cache, partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from wetware.base.typed_values import scalars
+from wetware.base.typed_values import containers, scalars
 from wetware.base.typed_values.envelope import MAX_DEPTH, Packed
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name, unset_keys
 from wetware.base.values.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
@@ -161,6 +161,8 @@ def _split_container(value: object) -> tuple[Header, object] | None:
         return ("tuple",), list(value)
     if type(value) in (set, frozenset):
         return (type(value).__name__,), _sorted(cast("Collection[object]", value))
+    if type(value) in containers.TYPES:
+        return containers.split(value)
     if isinstance(value, Enum | EnumMember):
         return ("enum", class_name(value), value.name), value.value
     if isinstance(value, Record):
@@ -214,6 +216,8 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return _selected(value.value, declared)  # its own `name` is not the record's
     if isinstance(value, set | frozenset):
         return _like(value, _selected(list(value), declared))
+    if kind in containers.TYPES:
+        return _like(value, _selected(containers.split(value)[1], declared))
     if isinstance(value, dict) or declared.takes_as_record(value):
         entries = {key: _selected(*part) for key, part in declared.entries_of(value).items()}
         return entries if type(value) is dict else _like(_meant(value, declared), entries)
@@ -261,6 +265,8 @@ def _like(original: object, parts: object, record: object = None) -> object:
         return parts
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
+    if type(original) in containers.TYPES and isinstance(parts, list | dict):
+        return containers.like(original, parts)
     if isinstance(parts, dict) and not isinstance(original, dict):
         name = original.__name__ if isinstance(original, type) else class_name(original)
         return Record(name, parts, [key for key in _unset_keys_of(record) if key in parts])

@@ -13,7 +13,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
-from wetware.base.typed_values import scalars
+from wetware.base.typed_values import containers, scalars
 from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.envelope import MAX_DEPTH
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row
@@ -37,20 +37,31 @@ _BATCH_VALUES: Final = 256
 _ITEM_BYTES: Final = 16
 _ENTRY_BYTES: Final = 64
 _OBJECT_BYTES: Final = 128
+_DEQUE_BYTES: Final = 768
 _MAX_NAME_LENGTH: Final = 256
+_NUMBER_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "U": str}
+"""The type of the plain data of a numpy scalar, by the kind of its dtype."""
 
 
 class Unpacker:
-    """Builds one value. With `plain_numbers`, numpy's scalars become Python's, which cannot overflow.
+    """Builds one value.
+
+    Args:
+        restore: builds the classes that the receiver has named.
+        plain_numbers: whether numpy's scalars become Python's, which cannot overflow.
+        only_decimals: whether any other type is refused.
 
     Attributes:
         budget: has the estimated memory of what it has built.
     """
 
-    def __init__(self, restore: Restorer | None = None, *, plain_numbers: bool = False) -> None:
+    def __init__(
+        self, restore: Restorer | None = None, *, plain_numbers: bool = False, only_decimals: bool = False
+    ) -> None:
         self.budget = Budget()
         self._restore = restore
         self._plain_numbers = plain_numbers
+        self._only_decimals = only_decimals
 
     def unpacking(self, packed: Packed) -> Steps[object]:
         """Return the value. Raises `TypedValueError`."""
@@ -90,6 +101,8 @@ class Unpacker:
                         row[name] = item
                 return [*rows]
             case ["as", list(header), inner] if all(map(_is_detail, header)):
+                if self._only_decimals and header != ["decimal"]:
+                    raise ValueError("it has a type that its receiver has not asked for")
                 self.budget.spend(_OBJECT_BYTES * len(values))
                 parts = yield from self._column(values, inner, depth + 1)
                 return (yield from self._objects(header, parts))
@@ -148,6 +161,15 @@ class Unpacker:
                     yield 1
                     yield from self.budget.checking_hashes(items)
                     built.append(_complete(set(items) if name == "set" else frozenset(items), items))
+            case ["Counter" | "OrderedDict" | "defaultdict", *_]:
+                self._rows(parts)  # twice, because an `OrderedDict` also links its keys
+                return (yield from _mapping(containers.builder_of(header), self._rows(parts)))
+            case ["deque", *_]:
+                self.budget.spend(_DEQUE_BYTES * len(parts))
+                lists = self._sequences(parts, _ITEM_BYTES)
+                return (yield from _mapping(containers.builder_of(header), lists))
+            case ["numpy", "scalar", str(dtype)] if dtype[1:2] in _NUMBER_TYPES and not _has_numpy():
+                return [*_of_type(_NUMBER_TYPES[dtype[1]], parts)]  # such as a mean, for a `float`
             case ["timedelta", int() | None as microseconds]:
                 return (
                     yield from _mapping(partial(scalars.join_duration, microseconds), _of_type(float, parts))
@@ -190,6 +212,14 @@ class Unpacker:
             raise ValueError(f"a {header[0]} has more than {scalars.MAX_TEXT_LENGTH} characters")
         self.budget.spend(8 * sum(map(len, texts)))  # a path keeps each of its parts
         return _mapping(parse, texts)
+
+
+def _has_numpy() -> bool:
+    try:
+        __import__("numpy")
+    except ImportError:
+        return False
+    return True
 
 
 def _joining_of(library: object) -> Callable[[list[object], object, Budget], Steps[object]]:

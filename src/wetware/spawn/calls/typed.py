@@ -17,6 +17,7 @@ import re
 import sys
 import types
 import typing
+from collections import Counter, deque
 from functools import lru_cache, partial
 from itertools import repeat
 from pathlib import PurePath, PurePosixPath
@@ -24,9 +25,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from wetware.base.steps import finish
+from wetware.base.typed_values import containers
 from wetware.base.typed_values.budget import Budget
+from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
+from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values.declared_fields import (
     Declared,
     conversion_of,
@@ -41,6 +45,7 @@ from wetware.base.values.declared_fields import (
 )
 from wetware.base.values.plain_data import collision_counter
 from wetware.base.values.plain_values import to_sendable
+from wetware.errors import TypedValueError
 from wetware.spawn.calls.decorated import open_signature, supplied_names
 from wetware.spawn.calls.handles import NEEDS_HINT, handle_as
 
@@ -280,6 +285,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
     if type(value) is kind and kind in _SCALAR_TYPES:
         return value
+    if type(value) is Packed:
+        return (yield from _convert_offered(value, kind, name))
     if kind is Any or kind is inspect.Parameter.empty or kind is object:
         return value
     # Shortcuts for the items of long lists.
@@ -326,6 +333,8 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
             return handle
         if isinstance(value, _COLLECTION_TYPES) and _holds_items(value, concrete):
             return (yield from _convert_collection(value, concrete, inner, name))
+        if type(value) in containers.TYPES:
+            return (yield from _convert_container(value, kind, concrete, inner, name))
         if type(value) is concrete or _is_subtype(value, concrete):
             return value
         if isinstance(value, EnumMember) and issubclass(concrete, enum.Enum):
@@ -367,10 +376,36 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
     return value
 
 
+def _convert_offered(value: Packed, kind: object, name: str) -> Steps[object]:
+    """Convert an argument whose caller has offered its type (`offered_types.py`), or else its plain data."""
+    try:
+        return (yield from _convert_to_type((yield from Unpacker().unpacking(value)), kind, name))
+    except (TypeError, TypedValueError):  # such as a date for a `str`, or an array without numpy
+        return (yield from _convert_to_type(value.plain, kind, name))
+
+
+def _convert_container(
+    value: object, kind: object, concrete: type, inner: tuple[object, ...], name: str
+) -> Steps[object]:
+    """Check the items of a `Counter`, a `deque` or the like, which keeps its class if the hint allows."""
+    part = containers.split(value)[1]
+    if concrete not in type(value).__mro__ and not _is_abstract_base(concrete, value):
+        return (yield from _convert_to_type(part, kind, name))  # such as for a list, or a `TypedDict`
+    if inner and isinstance(part, dict):
+        # `Counter[str]` and `Iterable[str]` name only the keys.
+        item = inner[1] if len(inner) > 1 else int if concrete is Counter else object
+        part = yield from _convert_to_type(part, types.GenericAlias(dict, (inner[0], item)), name)
+    elif inner:
+        part = yield from converting_each(part, repeat(inner[0]), name)
+    return containers.like(value, part) if inner else value
+
+
 def _holds_items(value: object, concrete: type) -> bool:
-    return concrete in (list, *_COLLECTION_TYPES) or (
-        concrete.__module__ == "collections.abc" and isinstance(value, concrete)
-    )
+    return concrete in (list, *_COLLECTION_TYPES) or _is_abstract_base(concrete, value)
+
+
+def _is_abstract_base(concrete: type, value: object) -> bool:
+    return concrete.__module__ == "collections.abc" and isinstance(value, concrete)
 
 
 def _is_subtype(value: object, concrete: type) -> bool:
@@ -534,7 +569,7 @@ def _build_model(value: object, kind: Any, name: str) -> Steps[object]:
     for each in seen:
         if isinstance(each, Record | EnumMember):
             seen.append(each.__plain__())
-        elif isinstance(each, list | tuple | dict | set | frozenset):
+        elif isinstance(each, list | tuple | dict | set | frozenset | deque):
             if len(seen) + len(each) > _MAX_MODEL_VALUES:
                 raise TypeError(f"{name} has more than {_MAX_MODEL_VALUES} values: send it in parts")
             seen.extend(each.values() if isinstance(each, dict) else each)
