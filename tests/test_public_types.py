@@ -10,6 +10,7 @@ from manual_pages import ROOT, all_blocks
 
 # Each comment names the error that its line must have: mypy reports a comment that is not needed.
 MISTAKES = """
+from functools import partial
 from typing import assert_never, assert_type
 
 import wetware
@@ -40,6 +41,20 @@ async def main(node: wetware.Node, remote: wetware.RemoteNode) -> None:
     node.interpreter(on_output=print)  # type: ignore[call-arg]
     remote.interpreter(shell=True)  # type: ignore[call-arg]
     remote.interpreter(cwd="/")  # type: ignore[call-arg]
+
+class Counter:
+    def __init__(self, start: int, step: int = 1) -> None: ...
+
+async def actors(node: wetware.Node, client: wetware.ClusterClient, any_actor: wetware.Actor) -> None:
+    assert_type(wetware.process_of(await node.actor(Counter, 1)), wetware.Process)
+    assert_type(wetware.process_of(await client.actor(Counter, 1, 2)), wetware.RemoteProcess)
+    await node.actor(partial(Counter, step=2), 1, link=any_actor)
+    await client.actor(Counter, "one")  # type: ignore[arg-type]
+    await client.actor(Counter)  # type: ignore[arg-type]
+    await client.actor(Counter, 1, nod="anna")  # type: ignore[call-arg]
+    wetware.process_of(wetware.BlockingClient().actor(Counter, 1)).kil()  # type: ignore[attr-defined]
+    print(wetware.process_of(any_actor).pid)
+    assert_type(await wetware.connect(), wetware.ClusterClient)
 """
 
 

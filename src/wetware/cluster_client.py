@@ -32,7 +32,7 @@ import sys
 import time
 from collections import defaultdict
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, TypeVarTuple, Unpack
 
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.eager_tasks import exempt_own_tasks
@@ -42,6 +42,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.client.frozen_nodes import KEEP_ALIVE_SECONDS, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
 from wetware.client.node_trust import NodeTrust
+from wetware.client.opening import ClientLifetime, Opening
 from wetware.client.own_pauses import ActiveTimeout
 from wetware.cluster.environment import (
     DEFAULT_TIMEOUT,
@@ -83,6 +84,7 @@ if TYPE_CHECKING:
 __all__ = ["DEFAULT_TIMEOUT", "ClusterClient", "connect"]
 
 T = TypeVar("T")
+_Arguments = TypeVarTuple("_Arguments")
 
 DIRECT_CONNECT_TIMEOUT_SECONDS: Final = 1.0
 """How long a request waits for a direct connection to another node, in seconds."""
@@ -145,8 +147,20 @@ class ClusterClient(RemoteWorkMethods):
         self._attempts: dict[asyncio.Timeout, Connection] = {}
         self._direct_dials: set[asyncio.Task[None]] = set()
         self._watching: asyncio.Task[None] | None = None
+        self._cutting: asyncio.Task[None] | None = None
         self._search_task: asyncio.Task[None] | None = None
         self._abandoned_connection: Connection | None = None  # to a node that is shutting down or frozen
+        self._lifetime = ClientLifetime()
+
+    async def close(self) -> None:
+        """Disconnect, after the last output of its processes. That ends them, unless they are detached."""
+        await self._lifetime.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self.close()
 
     async def nodes(self, **query: Any) -> list[View_Record]:
         """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query.
@@ -294,13 +308,13 @@ class ClusterClient(RemoteWorkMethods):
 
     async def actor(
         self,
-        kind: Callable[..., object],
+        kind: Callable[[*_Arguments], object],
         /,
-        *arguments: object,
+        *arguments: *_Arguments,
         node: PeerId | str | None = None,
         where: Sequence[Condition | str] | None = None,
         **spec: Unpack[RemoteActorSpec],
-    ) -> Actor:
+    ) -> Actor[RemoteProcess]:
         """Start a class as a process in the cluster, like `RemoteNode.actor`.
 
         Args:
@@ -312,17 +326,24 @@ class ClusterClient(RemoteWorkMethods):
         """
         from wetware.client.actors import start_remote_actor
         from wetware.client.remote import RemoteActorSpec
+
+        spawn = await self._actor_spawner(node, where)
+        return await start_remote_actor(spawn, kind, arguments, spec, RemoteActorSpec)
+
+    async def _actor_spawner(
+        self, node: PeerId | str | None, where: Sequence[Condition | str] | None
+    ) -> Callable[..., Awaitable[RemoteProcess]]:
         from wetware.pool.failover import FailoverSpawner
 
         if node is not None and where is not None:
             raise LocalError("an actor has both `node` and `where`: pass only one of them")
         if node is not None:
-            return await (await self.at(node)).actor(kind, *arguments, **spec)
+            return (await self.at(node)).spawn
 
         async def spawn(program: bytes, **options: object) -> RemoteProcess:
             return await FailoverSpawner(self._actor_placement, program, where=where or (), **options)()
 
-        return await start_remote_actor(spawn, kind, arguments, spec, RemoteActorSpec)
+        return spawn
 
     @cached_property
     def _actor_placement(self) -> ClientClusterView:
@@ -481,25 +502,22 @@ class ClusterClient(RemoteWorkMethods):
             if losses > 1:
                 await asyncio.sleep(backoff.wait())
 
-    @contextlib.asynccontextmanager
-    async def _enable_failover(self, search: NodeSearch) -> AsyncIterator[None]:
-        """Enable failover for the duration of the block."""
+    async def _enable_failover(self, search: NodeSearch) -> None:
         self._search = search
         if self._trust.is_restricted:  # without a list, an early loss would leave no node to fail over to
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(FAILOVER_TIMEOUT_SECONDS):
                     await self._nodes({})
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
-        cutting = asyncio.create_task(disconnect_frozen_nodes(self), name="cut off frozen nodes")
-        try:
-            yield
-        finally:
-            self._search = None
-            tasks = [task for task in (cutting, self._watching, self._search_task) if task is not None]
-            tasks += self._direct_dials
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+        self._cutting = asyncio.create_task(disconnect_frozen_nodes(self), name="cut off frozen nodes")
+
+    async def _disable_failover(self) -> None:
+        self._search = None
+        tasks = [task for task in (self._cutting, self._watching, self._search_task) if task is not None]
+        tasks += self._direct_dials
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _watch(self) -> None:
         """Refresh the member list until the connection is lost, then find another node."""
@@ -556,19 +574,20 @@ class _RecordCollector(View_Handler_Server):
         self.records.append(record)
 
 
-@contextlib.asynccontextmanager
-async def connect(
+def connect(
     peers: str | Address | Iterable[Address | str] = (),
     *,
     ns: str | None = None,
     key: NodeKey | None = None,
     ring: KeyRing | None = None,
     runtime: RuntimeDirectory | None = None,
-    timeout: float | None = None,  # noqa: ASYNC109 - the error lists the attempts
+    timeout: float | None = None,
     reconnect: bool = True,
     trusted_nodes: PeerId | str | Iterable[PeerId | str] = (),
-) -> AsyncIterator[ClusterClient]:
+) -> Opening[ClusterClient]:
     """Connect to a node and log in.
+
+    `async with` closes the client at the end of its block. After `await`, call the client's `close`.
 
     Args:
         peers: one or more node addresses. The default is `WW_PEERS`, or else this user's nodes on this
@@ -588,17 +607,27 @@ async def connect(
         UnreachableError: no node was reached; the message lists the attempts.
         RemoteError: a node was reached, but rejects the account.
     """
-    exempt_own_tasks()
-    found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
-    ns, timeout = default_namespace() if ns is None else ns, default_timeout() if timeout is None else timeout
-    trust = NodeTrust(trusted_nodes or (default_trusted_nodes() if runtime is None else ()))
-    async with Vat(options=_CONNECTION_OPTIONS) as vat:
-        search = NodeSearch(vat, found, ns, key, ring, runtime, trust)
-        session, node, address, connection = await search.find(timeout)
-        client = ClusterClient(session, node, address, search.key, connection, timeout=timeout, trust=trust)
-        async with client._enable_failover(search) if reconnect else contextlib.nullcontext():  # noqa: SLF001 - same module
-            try:
-                yield client
-            finally:
-                if "wetware.spawn.output_copy" in sys.modules:  # most commands never load it
-                    await sys.modules["wetware.spawn.output_copy"].finish_copying(client)
+
+    async def open_client(lifetime: ClientLifetime) -> ClusterClient:
+        exempt_own_tasks()
+        found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
+        namespace = default_namespace() if ns is None else ns
+        seconds = default_timeout() if timeout is None else timeout
+        trust = NodeTrust(trusted_nodes or (default_trusted_nodes() if runtime is None else ()))
+        vat = await lifetime.resources.enter_async_context(Vat(options=_CONNECTION_OPTIONS))
+        search = NodeSearch(vat, found, namespace, key, ring, runtime, trust)
+        session, node, address, connection = await search.find(seconds)
+        client = ClusterClient(session, node, address, search.key, connection, timeout=seconds, trust=trust)
+        client._lifetime = lifetime  # noqa: SLF001 - same module
+        if reconnect:
+            lifetime.resources.push_async_callback(client._disable_failover)  # noqa: SLF001 - as above
+            await client._enable_failover(search)  # noqa: SLF001 - as above
+        lifetime.resources.push_async_callback(_finish_output, client)
+        return client
+
+    return Opening(open_client)
+
+
+async def _finish_output(client: ClusterClient) -> None:
+    if "wetware.spawn.output_copy" in sys.modules:  # most commands never load it
+        await sys.modules["wetware.spawn.output_copy"].finish_copying(client)

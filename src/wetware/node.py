@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Self, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, TypeVarTuple, Unpack, cast
 
 from wetware.base.eager_tasks import exempt_own_tasks
 from wetware.base.records import record
@@ -73,6 +73,7 @@ __all__ = [
     "UnreadableError",
 ]
 
+_Arguments = TypeVarTuple("_Arguments")
 Source = str | os.PathLike[str] | bytes
 
 MAX_SPAWN_BURST: Final = 32
@@ -384,8 +385,8 @@ class Node(WorkMethods):
         return await runs.start_soon(plan)
 
     async def actor(
-        self, kind: Callable[..., object], /, *arguments: object, **spec: Unpack[NodeActorSpec]
-    ) -> Actor:
+        self, kind: Callable[[*_Arguments], object], /, *arguments: *_Arguments, **spec: Unpack[NodeActorSpec]
+    ) -> Actor[Process]:
         """Start a class as a process, and return a proxy for its object (`docs/reference/actors.md`).
 
         Args:

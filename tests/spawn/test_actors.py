@@ -4,7 +4,10 @@ import asyncio
 import contextlib
 import dataclasses
 import gc
+import inspect
 import logging
+import pydoc
+import rlcompleter
 import sys
 import threading
 import weakref
@@ -78,6 +81,7 @@ class Room:
         return "only a method"
 
     def double(self, order: Order):
+        """Return an order of twice the total."""
         return Order(2 * order.total())
 
     def refuse(self):
@@ -151,6 +155,26 @@ class Looper:
 
     def log_more(self):
         logging.basicConfig(level="INFO")
+
+
+class Scale:
+    def times(self, factor: float, counts: list[int]):
+        return factor * sum(counts)
+
+
+class Batch:
+    async def _fail(self, text):
+        raise KeyError(text)
+
+    async def run(self, on_waiting):
+        early = asyncio.create_task(self._fail("early"))
+        await asyncio.sleep(0)
+        release = asyncio.create_task(on_waiting())
+        self._gathered = asyncio.gather(early, self._fail("gathered"), release, return_exceptions=True)
+        self._waited = [asyncio.create_task(self._fail("ignored after a wait")), release]
+        self._forgotten = asyncio.create_task(self._fail("forgotten"))
+        await asyncio.wait(self._waited)
+        await self._gathered
 
 
 def shouted(count):
@@ -280,6 +304,38 @@ async def test_failure_of_a_kept_task_is_printed_unless_it_was_awaited(node):
     assert "'awaited'" not in printed
 
 
+async def test_failure_is_not_printed_while_gather_or_wait_waits_for_its_siblings(node):
+    release = asyncio.Event()
+    async with await node.actor(Batch, stderr="pipe") as actor:
+        running = asyncio.create_task(actor.run(release.wait))
+        printed = await read_until(process_of(actor).stderr, "KeyError: 'forgotten'")
+        assert printed.count("a task of this actor has failed") == 1
+        release.set()
+        await running
+        printed = await read_until(process_of(actor).stderr, "KeyError: 'ignored after a wait'")
+    assert printed.count("a task of this actor has failed") == 1
+
+
+async def test_completion_and_help_show_the_methods_of_the_class(node):
+    async with await node.actor(Room) as room:
+        assert dir(room) == ["bug", "double", "exit", "join", "kill", "refuse", "shout"]
+        assert rlcompleter.Completer({"room": room}).complete("room.do", 0) == "room.double("
+        assert list(inspect.signature(room.join).parameters) == ["user", "on_message"]
+        for shown in room, room.double:
+            assert "double(order: " in pydoc.plain(pydoc.render_doc(shown))
+            assert "Return an order of twice the total." in pydoc.render_doc(shown)
+        assert "misspelt" in repr(room.misspelt)
+    assert Actor.__doc__.startswith("The proxy for an object")
+
+
+async def test_numpy_scalar_is_a_number_for_an_actor_without_numpy(node):
+    numpy = pytest.importorskip("numpy")
+    async with await node.actor(Scale) as scale:
+        assert await scale.times(numpy.float32(1.5), [numpy.int64(2)]) == 3.0
+        with pytest.raises(TypeError, match="must be int, not float"):
+            await scale.times(1, [numpy.float64(2.5)])
+
+
 async def test_traceback_of_a_reported_error_is_logged_at_the_level_info(node):
     async with await node.actor(Looper, stderr="pipe") as actor:
         with pytest.raises(KeyError):
@@ -391,7 +447,7 @@ async def test_remote_output_is_inherited_whole_and_stays_in_the_log(cluster, ca
     there = (await cluster.login("ada")).node
     async with await there.actor(Room, isolation=isolation) as room:
         with pytest.raises(RuntimeError, match="stderr of its process"):
-            await room.bug()
+            await (await process_of(room).capability()).bug()
         await room.shout(20_000)  # more than a pipe holds
     printed = capsys.readouterr()
     assert printed.out == shouted(20_000)

@@ -38,8 +38,8 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
+from wetware.spawn.calls.call_errors import REPORTED_ERRORS
 from wetware.spawn.calls.callers import run_in_context
-from wetware.spawn.calls.error_replies import REPORTED_ERRORS
 from wetware.spawn.calls.shielding import marks_of
 from wetware.spawn.calls.typed import check_not_fixed
 

@@ -7,6 +7,7 @@ node and an event loop.
 
 `blocking_form.py` derives blocking methods from async ones. `sandbox.py` uses it for `Sandbox`, and
 `blocking_client.py` for `BlockingClient`. Both can share one connection (`shared_client.py`).
+`blocking_actor.py` has that client's actors, and `callback_threads.py` decides where their callbacks run.
 
 A program's first `Sandbox` waits for the imports of two processes. So it loads no client, feature, blob store
 or linker, and the fork server loads no asyncio. `tests/api/test_first_sandbox.py` bounds their modules.

@@ -1,11 +1,11 @@
-"""A cluster's runs, jobs, durable functions and key-value store, for code without asyncio."""
+"""A cluster's runs, actors, jobs, durable functions and key-value store, for code without asyncio."""
 
 from __future__ import annotations
 
 import weakref
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Self, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Self, TypedDict, TypeVar, TypeVarTuple, Unpack
 
 from wetware.api.blocking_form import Blocking, blocking, blocking_iterator, ready
 from wetware.api.shared_client import SharedClient
@@ -21,13 +21,16 @@ from wetware.work.jobs import Jobs
 if TYPE_CHECKING:
     import datetime as dt
     import threading
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable, Sequence
     from pathlib import Path
 
+    from wetware.api.blocking_actor import BlockingActor
+    from wetware.client.remote import RemoteActorSpec
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey, PeerId
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
+    from wetware.pool.core.placement import Condition
     from wetware.pool.pool import PoolRunSpec
     from wetware.sandbox.result import Result
     from wetware.wasm.runtime.program import Program
@@ -35,6 +38,7 @@ if TYPE_CHECKING:
 __all__ = ["BlockingClient", "BlockingFunctions", "BlockingJobs", "BlockingStore", "ConnectOptions"]
 
 _A = TypeVar("_A")
+_Arguments = TypeVarTuple("_Arguments")
 
 
 class ConnectOptions(TypedDict, total=False):
@@ -175,6 +179,24 @@ class BlockingClient(Blocking[ClusterClient]):
         """Run Python source or a program on the least loaded node; see `Pool.run`. `call_in` is "caller"."""
         spec.setdefault("call_in", "caller")
         return self._pool.run(source, **spec)
+
+    def actor(
+        self,
+        kind: Callable[[*_Arguments], object],
+        /,
+        *arguments: *_Arguments,
+        node: PeerId | str | None = None,
+        where: Sequence[Condition | str] | None = None,
+        **spec: Unpack[RemoteActorSpec],
+    ) -> BlockingActor:
+        """Start an actor whose methods and streams block; see `ClusterClient.actor`.
+
+        A callback runs in the calling thread until the call that has passed it returns, and later in a
+        background thread.
+        """
+        from wetware.api.blocking_actor import start_blocking_actor
+
+        return start_blocking_actor(self._target, self, kind, arguments, node, where, spec)
 
     def jobs(self, name: str) -> BlockingJobs:
         """Return a job queue by its name, without asking the cluster. The queue need not exist yet."""

@@ -1,10 +1,10 @@
 """The client API: connects to a cluster, runs processes on its nodes, and fails over between them.
 
-`ClusterClient` itself is in `cluster_client.py`. It finds a node with `node_search.py`, among those that
-`node_trust.py` allows. `frozen_nodes.py` detects a node that no longer responds, and `own_pauses.py`
-that this program itself has stood still. `remote.py` and `remote_process.py` give a remote node and its
-processes the methods of `Node` and `Process`. `actors.py` starts actors there, and `remote_sessions.py` and
-`remote_name.py` reach saved and named sessions.
+`ClusterClient` itself is in `cluster_client.py`, and `opening.py` opens and closes it. It finds a node with
+`node_search.py`, among those that `node_trust.py` allows. `frozen_nodes.py` detects a node that no longer
+responds, and `own_pauses.py` that this program itself has stood still. `remote.py` and `remote_process.py`
+give a remote node and its processes the methods of `Node` and `Process`. `actors.py` starts actors there, and
+`remote_sessions.py` and `remote_name.py` reach saved and named sessions.
 
 After a failover, the handles in `failover_handles.py`, `failover_sandboxes.py` and `reconnecting.py` keep
 working. `failover.py` lets a pool place processes.

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from wetware.client.remote_process import RemoteProcess
     from wetware.spawn.actors import Actor
+    from wetware.spawn.calls.handles import Conventions
 
 __all__ = ["start_remote_actor"]
 
@@ -27,15 +28,18 @@ async def start_remote_actor(
     args: Sequence[object],
     options: Mapping[str, object],
     declared: type,
-) -> Actor:
+    conventions: Conventions | None = None,
+) -> Actor[RemoteProcess]:
     """Like `start_actor`. Unless the actor is detached, inherit its output, and hold it until it ends."""
     if options.get("detached"):
-        return await start_actor(spawn, factory, args, options, declared, files_of_packages)
+        return await start_actor(spawn, factory, args, options, declared, files_of_packages, conventions)
 
     async def spawn_with_output(program: bytes, **spec: object) -> RemoteProcess:
         return await spawn(program, **{"stdout": "inherit", "stderr": "inherit", **spec})
 
-    actor = await start_actor(spawn_with_output, factory, args, options, declared, files_of_packages)
+    actor = await start_actor(
+        spawn_with_output, factory, args, options, declared, files_of_packages, conventions
+    )
     hold = asyncio.create_task(_hold(process_of(actor)), name="hold an actor")
     _holds.add(hold)
     hold.add_done_callback(_holds.discard)

@@ -26,7 +26,7 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Literal, TypeAlias, TypeVar, TypeVarTuple, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client, unbatched
@@ -96,6 +96,9 @@ C = TypeVar("C", bound=Client)
 
 DEFAULT_TIMEOUT_SECONDS = 15.0
 """The default request timeout, in seconds."""
+
+
+_Arguments = TypeVarTuple("_Arguments")
 
 
 class RemoteSpawnSpec(SpawnSpec, HostSpec, total=False):
@@ -275,8 +278,12 @@ class RemoteNode(RemoteWorkMethods):
         return process
 
     async def actor(
-        self, kind: Callable[..., object], /, *arguments: object, **spec: Unpack[RemoteActorSpec]
-    ) -> Actor:
+        self,
+        kind: Callable[[*_Arguments], object],
+        /,
+        *arguments: *_Arguments,
+        **spec: Unpack[RemoteActorSpec],
+    ) -> Actor[RemoteProcess]:
         """Start a class as a process on the node, like `Node.actor`. By default, it inherits the output."""
         from wetware.client.actors import start_remote_actor
 

@@ -1,6 +1,7 @@
 """The main function of an actor's program, which `spawn/actors.py` builds and calls.
 
 The process first offers a loader. That returns the constructor, whose call replaces the offer by the object.
+Before that call, the creator gets its secret from the constructor (`spawn/calls/actor_role.py`).
 """
 
 from __future__ import annotations
@@ -11,44 +12,40 @@ import importlib
 import inspect
 import os
 import sys
-import traceback
-import weakref
 from types import MethodType
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
+from wetware.guest.failed_tasks import watch_tasks
 from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.spawn.actors import IN_ACTOR
-from wetware.spawn.calls.error_replies import EXIT_HANDLERS
+from wetware.spawn.calls.actor_role import THIS_ACTOR
+from wetware.spawn.calls.error_replies import traceback_of
 from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.typed import bind
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Generator
-
     from wetware.guest.session import Host
 
 __all__ = ["main"]
 
 LOAD_TIMEOUT_SECONDS: Final = 300.0
 """How long a process waits for its creator's first call. A detached one could otherwise wait forever."""
-UNAWAITED_FAILURE_SECONDS: Final = 1.0
-"""How long the exception of a task may wait for an `await`, before it is printed."""
-_MAX_TRACEBACK_LENGTH: Final = 8000
 _MAX_SUMMARY_LENGTH: Final = 1000
 
-_T = TypeVar("_T")
 
+class _Loader:
+    """Imports the actor's class, once.
 
-class _Starter:
-    """Creates the actor's object."""
+    Attributes:
+        stopped: Set once the program should end.
+    """
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._kind: type = object
-        self._errors: list[type[Exception]] = []
         self.is_loaded = asyncio.Event()
+        self.stopped = asyncio.Event()
 
     def load(self, names: list[list[str]]) -> object:
         """Import the class and the listed exceptions. Return the constructor, or a failure."""
@@ -56,12 +53,32 @@ class _Starter:
             raise LookupError("this actor is still starting: request its capability again")
         self.is_loaded.set()
         try:
-            self._kind, *self._errors = [getattr(importlib.import_module(at), name) for at, name in names]
+            kind, *errors = [getattr(importlib.import_module(at), name) for at, name in names]
         except Exception as error:  # noqa: BLE001 - a module may raise anything
             return _failure(error)
-        return exported(self._construct, errors=self._errors)
+        return exported(_Constructor(self._host, kind, errors, self.stopped), errors=errors)
 
-    async def _construct(self, /, *args: object, **named: object) -> list[str] | None:
+
+class _Constructor:
+    """Creates the actor's object when it is called. Only the creator holds it."""
+
+    def __init__(self, host: Host, kind: type, errors: list[type[Exception]], stopped: asyncio.Event) -> None:
+        self._host = host
+        self._kind = kind
+        self._errors = errors
+        self._stopped = stopped
+
+    def configure(self, *, is_typed: bool, can_stop: bool) -> int:
+        """Apply the creator's options, and return its secret. A creator before 0.5 does not call this."""
+        THIS_ACTOR.is_typed = is_typed
+        if can_stop:
+            from wetware.guest.actor_stop import StopGate
+
+            THIS_ACTOR.gate = StopGate(self._stopped)
+        THIS_ACTOR.secret = int.from_bytes(os.urandom(8)) or 1  # a call without a secret has 0
+        return THIS_ACTOR.secret
+
+    async def __call__(self, /, *args: object, **named: object) -> list[str] | None:
         try:
             if inspect.isfunction(initialize := inspect.getattr_static(self._kind, "__init__")):
                 bound = bind(MethodType(initialize, self._kind), list(args), named)
@@ -76,17 +93,14 @@ class _Starter:
 
 
 def _failure(error: Exception) -> list[str]:
-    """Describe an error in full: unlike a method's caller, the creator has written the code."""
+    """Describe an error of the start, in the form that a creator of any version reads."""
     base = next(kind.__name__ for kind in type(error).__mro__ if kind.__module__ == "builtins")
-    described = traceback.TracebackException.from_exception(error)
-    described.stack[:] = [each for each in described.stack if "wetware/" not in each.filename]
     summary = f"{type(error).__name__}: {error}"[:_MAX_SUMMARY_LENGTH]
-    texts = [base, summary, "".join(described.format())[-_MAX_TRACEBACK_LENGTH:]]
-    return [text.encode(errors="backslashreplace").decode() for text in texts]
+    return [base, summary.encode(errors="backslashreplace").decode(), traceback_of(error)]
 
 
 def _exit(end: SystemExit) -> None:
-    """End the process in the middle of a call. An orderly end of the loop would answer it as cancelled."""
+    """End the process, even during a call, which an orderly end of the loop would answer as cancelled."""
     code = exit_code(end)
     atexit._run_exitfuncs()  # noqa: SLF001 - as `end_program` does
     flush_files()
@@ -94,50 +108,21 @@ def _exit(end: SystemExit) -> None:
     os._exit(code)
 
 
-def _watched_task(
-    loop: asyncio.AbstractEventLoop,
-    work: Coroutine[object, object, _T] | Generator[object, None, _T],
-    **options: object,
-) -> asyncio.Task[_T]:
-    """Create a task whose failure is reported even if the actor keeps it, as in `self.task = ...`.
-
-    asyncio reports a failure only when the task is collected, which for such a task is never.
-    """
-    task: asyncio.Task[_T] = asyncio.Task(work, loop=loop, **options)  # type: ignore[arg-type]  # asyncio's own options
-    task.add_done_callback(_expect_await)
-    return task
-
-
-def _has_unread_exception(task: asyncio.Future[_T]) -> bool:
-    return task._log_traceback  # noqa: SLF001 - `exception()` would mark it as read
-
-
-def _expect_await(task: asyncio.Future[_T]) -> None:
-    if _has_unread_exception(task):
-        # A strong reference would delay asyncio's own report of a task that nothing keeps.
-        task.get_loop().call_later(UNAWAITED_FAILURE_SECONDS, _report_unless_awaited, weakref.ref(task))
-
-
-def _report_unless_awaited(reference: weakref.ref[asyncio.Future[_T]]) -> None:
-    if (task := reference()) is not None and _has_unread_exception(task):
-        message = "a task of this actor has failed, and nothing has awaited it so far"
-        task.get_loop().call_exception_handler({"message": message, "exception": task.exception()})
-
-
 async def _serve() -> None:
-    asyncio.get_running_loop().set_task_factory(_watched_task)
+    watch_tasks()
     async with connect() as host:
-        starter = _Starter(host)
-        await host.provide(starter.load)
+        loader = _Loader(host)
+        await host.provide(loader.load)
         try:
-            await asyncio.wait_for(starter.is_loaded.wait(), LOAD_TIMEOUT_SECONDS)
+            await asyncio.wait_for(loader.is_loaded.wait(), LOAD_TIMEOUT_SECONDS)
         except TimeoutError:
             sys.exit("the creator of this actor has not started it")
-        await asyncio.Event().wait()
+        await loader.stopped.wait()
 
 
 def main() -> None:
-    """Serve the actor until its process is ended."""
+    """Serve the actor until its process is killed, or its creator stops it."""
     IN_ACTOR[0] = True
-    EXIT_HANDLERS.append(_exit)
+    THIS_ACTOR.exit = _exit
     asyncio.run(_serve())
+    _exit(SystemExit(0))  # the usual end would first wait for all threads

@@ -25,7 +25,15 @@ from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import ACTIVE_RELAYS
 from wetware.schema.host_object_capnp import GuestCalls, HostObject
 from wetware.spawn.calls.call_errors import builtin_error, not_an_object
-from wetware.spawn.calls.exports import ROUTE, Proxy, call_over_rpc, conventions_now, encode_call, outcome_of
+from wetware.spawn.calls.exports import (
+    ROUTE,
+    Proxy,
+    call_over_rpc,
+    conventions_now,
+    encode_call,
+    outcome_of,
+    with_offered_types,
+)
 from wetware.spawn.calls.handles import Conventions
 from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.calls.received_values import received
@@ -123,12 +131,13 @@ async def _call_host_object(
         name = ""
         conventions = conventions_now(what._conventions)  # noqa: SLF001 - as in a host
     is_logged = CALL_LOGS and name and name[0] != "_"  # the others are wetware's own
+    listed, by_name, shapes = with_offered_types(args, named, conventions)
     deferred = None
     if _Load.encoded_bytes > MAX_ENCODED_BYTES:
         from wetware.spawn.calls.deferred_calls import defer_call, send_deferred  # few guests need it
 
-        deferred = defer_call(method, args, named, conventions)
-    arguments, handles = encode_call(args, named, conventions) if deferred is None else (b"", ())
+        deferred = defer_call(method, listed, by_name, conventions, shapes)
+    arguments, handles = encode_call(listed, by_name, conventions) if deferred is None else (b"", ())
     with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
         direct = None
         if (
@@ -146,7 +155,7 @@ async def _call_host_object(
             if deferred is not None:
                 reply = await send_deferred(client, deferred)
             elif direct is None:
-                calling = call_over_rpc(client, method, arguments, handles, conventions)
+                calling = call_over_rpc(client, method, arguments, handles, conventions, shapes)
                 del arguments  # or they would take memory until the reply
                 reply = await calling
             else:

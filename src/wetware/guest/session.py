@@ -26,7 +26,7 @@ import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cast, overload
 
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.vat import Connection, Vat
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
 __all__ = ["ChildSpec", "Host", "NotGrantedError", "connect", "granted"]
 
 C = TypeVar("C", bound="Client")
+_Arguments = TypeVarTuple("_Arguments")
 LOGIN_TIMEOUT_SECONDS: Final = 15.0
 """How long the host may take to respond to the login."""
 Handler = Callable[[], Awaitable[None] | None]
@@ -203,13 +204,13 @@ class Host:
 
     async def actor(
         self,
-        kind: Callable[..., object],
+        kind: Callable[[*_Arguments], object],
         /,
-        *arguments: object,
+        *arguments: *_Arguments,
         node: str | None = None,
         where: Sequence[str] | None = None,
         **spec: Unpack[ChildActorSpec],
-    ) -> Actor:
+    ) -> Actor[Process]:
         """Start a class as a child process, and return a proxy for its object, like `Node.actor`.
 
         `node` and `where` are as for `spawn`. By default, the actor inherits this program's output.

@@ -10,6 +10,7 @@ import sys
 from typing import Any, Final
 
 from wetware.base.guest_protocol import snippet_request
+from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.values import plain_data
 from wetware.guest import host
 from wetware.guest.snippets import SnippetRunner, read_request
@@ -27,6 +28,7 @@ def warm_up() -> None:
         for source, values in _WARM_UP_SNIPPETS:
             _run(source, values)
         _run_script("print(sum(map(int, input().split())))")
+    IN_TYPED_SNIPPET[0] = None  # or a program that is not a snippet would pass for an untyped one
 
 
 _WARM_UP_ROUNDS: Final = 10

@@ -97,7 +97,15 @@ class ExportServer(LocalExports):
         self._channel.end()
 
     async def call(
-        self, *, method: str, arguments: memoryview, number: str, handles: object, context: object
+        self,
+        *,
+        method: str,
+        arguments: memoryview,
+        number: str,
+        handles: object,
+        secret: int = 0,
+        shapes: object = b"",
+        context: object,
     ) -> Reply:
         return await self._call(method, arguments, at_once=False)
 

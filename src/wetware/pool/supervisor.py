@@ -55,12 +55,14 @@ if TYPE_CHECKING:
     from wetware.pool.core.supervision import Instruction, Restart, Strategy
     from wetware.process.reasons import ExitReason
 
-__all__ = ["Backoff", "Child", "GaveUpError", "Supervisor"]
+__all__ = ["Backoff", "Child", "GaveUpError", "Supervisor", "stop_all_supervisors"]
 
 log: Final = logging.getLogger("wetware.services")
 
 _MAX_NAMES_IN_REPR: Final = 8
 _RECHECK_SECONDS: Final = 1.0
+_running: Final[dict[asyncio.Task[None], Supervisor]] = {}
+"""This program's supervisors, by their tasks. One that is a child comes after its parent."""
 
 
 class GaveUpError(BrokenError):
@@ -198,13 +200,15 @@ class Supervisor:
         return Exited(0)
 
     def kill(self) -> None:
-        """Stop all children; `wait` returns when they have ended."""
+        """Stop all children, each within its `stop_timeout`; `wait` returns when they have ended."""
         self._events.put_nowait(self._core.stop)
 
     async def __aenter__(self) -> Self:
         if self._task is not None:
             raise LocalError("this supervisor has already been used; create a new one")
         self._task = asyncio.get_running_loop().create_task(self._run(), name="supervisor")
+        _running[self._task] = self
+        self._task.add_done_callback(_running.pop)
         return self
 
     async def __aexit__(
@@ -297,6 +301,13 @@ class Supervisor:
         )
 
 
+async def stop_all_supervisors() -> None:
+    """Stop the children of each supervisor of this program, as the end of its block would."""
+    for task, supervisor in list(_running.items()):
+        supervisor.kill()
+        await asyncio.wait([task])
+
+
 class _ChildRun:
     """An instance of a supervised child, from its start to its exit."""
 
@@ -336,7 +347,7 @@ class _ChildRun:
         try:
             async with asyncio.TaskGroup() as tasks:
                 watching = tasks.create_task(self._watch(process))
-                stopping = tasks.create_task(self._stop(process, watching))
+                stopping = tasks.create_task(self._stop(started, watching))
                 await asyncio.wait([watching])
                 stopping.cancel()
             if not watching.cancelled():
@@ -361,8 +372,13 @@ class _ChildRun:
             return False, f"cannot be watched any more ({error})"
         return getattr(reason, "code", None) == 0, str(reason)
 
-    async def _stop(self, process: RunningChild, watching: asyncio.Task[Any]) -> None:
+    async def _stop(self, started: RunningChild, watching: asyncio.Task[Any]) -> None:
         await self._stopped.wait()
+        process = as_process(started)
+        if process is not started:  # an actor, so its module is loaded
+            from wetware.spawn.actors import stop_orderly
+
+            await stop_orderly(started)
         try:
             answer = process.kill()
             if inspect.isawaitable(answer):

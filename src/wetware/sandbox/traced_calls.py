@@ -118,7 +118,17 @@ class _TracedObject(HostObject_Server):
         self._name = name
         self._target = target
 
-    async def call(self, *, method: str, arguments: Any, number: str, handles: object, context: Any) -> Any:
+    async def call(
+        self,
+        *,
+        method: str,
+        arguments: Any,
+        number: str,
+        handles: object,
+        secret: int,  # noqa: ARG002 - only an actor reads it
+        shapes: object,  # noqa: ARG002 - as above
+        context: Any,
+    ) -> Any:
         call = partial(self._target.invoke, method, arguments, number, context, handles)
         return await self._target.in_own_context(self._invoke_in_span(method, call))
 

@@ -5,6 +5,8 @@ Invariants:
 1. Whatever cannot be sent is refused before the spawn. After any later failure, the process has ended.
 2. The program has only source. Arguments travel in a call, so equal classes give equal programs.
 3. An `Actor` has no public attribute of its own, which could hide a method of its class.
+4. The creator's calls have the actor's secret (`calls/actor_role.py`). It belongs to the proxy, so a
+   handle that is passed on lacks it. Both have the same capability, so their calls keep their order.
 
 Tests: `tests/spawn/test_actors.py`.
 """
@@ -14,16 +16,22 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import logging
 import sys
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self, cast
+from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, Self, cast
 
-from wetware.base.keyword_arguments import check_names
+from wetware.base.keyword_arguments import check_names, to_seconds
+from wetware.base.versions import OutdatedNodesError
 from wetware.base.zip_archive import zip_archive
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
-from wetware.spawn.calls.call_errors import builtin_error, checked_errors
+from wetware.spawn.actor_help import ActorDoc, ActorMethod, method_names
+from wetware.spawn.arguments import check_values
+from wetware.spawn.calls.actor_role import STOP
+from wetware.spawn.calls.call_errors import builtin_error, checked_errors, remote_traceback
 from wetware.spawn.calls.exports import ROUTE, Proxy
+from wetware.spawn.calls.handles import Conventions
 from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.process import ProcessHandle
@@ -33,9 +41,18 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
     from pathlib import Path
 
-    from wetware.spawn.spec import ActorSpec
+    from typing_extensions import TypeVar
 
-__all__ = ["IN_ACTOR", "Actor", "process_of", "start_actor"]
+    from wetware.base.typed_values.envelope import Typed
+
+    # With this default, programs that annotate a plain `Actor` can still use any process's attributes.
+    _Handle_co = TypeVar("_Handle_co", covariant=True, default=Any)
+else:
+    from typing import TypeVar
+
+    _Handle_co = TypeVar("_Handle_co", covariant=True)
+
+__all__ = ["IN_ACTOR", "Actor", "process_of", "start_actor", "stop_orderly"]
 
 IN_ACTOR: Final = [False]
 """Whether this program is an actor. It then has all that its classes refer to, so its children run it too."""
@@ -43,6 +60,7 @@ _MAIN_FILE_NAME: Final = "__main__.py"
 _MAIN_SOURCE: Final = b'__import__("wetware.guest.actor_program").guest.actor_program.main()\n'
 _REASON_TIMEOUT_SECONDS: Final = 2.0
 """How long an unresponsive node can delay the error of a broken call."""
+_log: Final = logging.getLogger("wetware")
 
 
 class _Process(Protocol):
@@ -53,32 +71,47 @@ class _Process(Protocol):
     def __aexit__(self, *error: object) -> Awaitable[None]: ...
 
 
-class Actor(Proxy):
-    """The proxy for an object that has its own process. `async with` kills that process on exit.
+_Spawned = TypeVar("_Spawned", bound=_Process)
 
-    `process_of` returns the process. Dropping this proxy does not end it.
+
+class Actor(Proxy, Generic[_Handle_co]):
+    """The proxy for an object that has its own process. `async with` ends that process on exit.
+
+    `process_of` returns the process, whose class is the type parameter. Dropping this proxy does not end it.
     """
 
-    __slots__ = ("_actor_process",)
+    __doc__ = ActorDoc(__doc__)
+    __slots__ = ("_actor_class", "_actor_process", "_stop_timeout")
 
+    _actor_class: type
     _actor_process: _Process
+    _stop_timeout: float | None
 
     def __getattr__(self, name: str) -> Any:  # only its class knows what a method returns
         if name.startswith("_"):
             raise AttributeError(f"an actor has no attribute {name!r}")
-        return method_of(_call_actor, self, name)
+        return method_of(_call_actor, self, name, ActorMethod)
+
+    def __dir__(self) -> list[str]:
+        return method_names(self._actor_class)
+
+    def _process_handle(self) -> _Handle_co:
+        return cast("_Handle_co", self._actor_process)
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *error: object) -> None:
-        await self._actor_process.__aexit__(*error)
+        try:
+            await stop_orderly(self)
+        finally:
+            await self._actor_process.__aexit__(*error)
 
     def __repr__(self) -> str:
         return f"<actor in {self._actor_process!r}>"
 
 
-def process_of(actor: Actor) -> Any:
+def process_of(actor: Actor[_Handle_co]) -> _Handle_co:
     """Return an actor's process, of the class that its creator's `spawn` returns.
 
     Raises:
@@ -87,14 +120,33 @@ def process_of(actor: Actor) -> Any:
     given: object = actor
     if not isinstance(given, Actor):
         raise LocalError(f"a {type(given).__name__} has no process: pass the result of `actor`")
-    return actor._actor_process  # noqa: SLF001 - of this file
+    return actor._process_handle()  # noqa: SLF001 - of this file
+
+
+async def stop_orderly(child: object) -> None:
+    """If `child` is an actor with a `stop_timeout`, let it end within that. The caller must then kill it."""
+    if not isinstance(child, Actor) or (seconds := child._stop_timeout) is None:  # noqa: SLF001 - of this file
+        return
+    try:
+        async with asyncio.timeout(seconds):
+            with contextlib.suppress(WetwareError):  # it has ended, perhaps before its reply was sent
+                await ROUTE[0](child, STOP)
+            with contextlib.suppress(WetwareError):  # its node is lost
+                await child._actor_process.monitor()  # noqa: SLF001 - as above
+    except TimeoutError:
+        _log.warning(
+            "the actor %s has not stopped within %g s, and is killed, so its atexit functions may not have "
+            "finished: raise stop_timeout, or find the method or task that keeps it busy",
+            child._actor_class.__name__,  # noqa: SLF001 - as above
+            seconds,
+        )
 
 
 async def _call_actor(actor: Actor, method: str, /, *args: object, **named: object) -> object:
     try:
         return await ROUTE[0](actor, method, *args, **named)
     except DisconnectedError as error:
-        if actor._other_loop() is None and (reason := await _exit_reason(process_of(actor))):  # noqa: SLF001 - a proxy's
+        if actor._other_loop() is None and (reason := await _exit_reason(actor._actor_process)):  # noqa: SLF001 - a proxy's
             error.args = (f"the actor has ended ({reason}): {error}",)
         raise
 
@@ -107,13 +159,14 @@ async def _exit_reason(process: _Process) -> str:
 
 
 async def start_actor(
-    spawn: Callable[..., Awaitable[_Process]],
+    spawn: Callable[..., Awaitable[_Spawned]],
     factory: object,
     args: Sequence[object],
     options: Mapping[str, object],
     declared: type,
     package_files: Callable[[Sequence[str | Path]], Awaitable[dict[str, bytes]]] | None = None,
-) -> Actor:
+    conventions: Conventions | None = None,
+) -> Actor[_Spawned]:
     """Start an actor. See `Node.actor` for the errors.
 
     Args:
@@ -123,6 +176,7 @@ async def start_actor(
         options: Those of `ActorSpec` and of `spawn`.
         declared: The `TypedDict` that lists them.
         package_files: Returns the files of the option `packages`.
+        conventions: Those of its calls, apart from the options.
     """
     named: dict[str, object] = {}
     if isinstance(factory, partial):
@@ -135,9 +189,12 @@ async def start_actor(
     _check_arguments(kind, args, named, options, declared)
     spec = dict(options)
     errors = checked_errors(cast("Collection[type[Exception]]", spec.pop("errors", ())))
-    conventions = {"typed": True if (typed := spec.pop("typed", None)) is None else typed, "errors": errors}
-    make_actor = partial(Actor, **cast("ActorSpec", conventions))
-    make_actor(None)  # checks the options
+    typed = spec.pop("typed", None)
+    check_values({"typed": typed})
+    typed = True if typed is None else typed
+    conventions = (conventions or Conventions())._replace(typed=cast("Typed", typed), errors=errors)
+    stop_timeout = spec.pop("stop_timeout", None)
+    seconds = None if stop_timeout is None else to_seconds("stop_timeout", stop_timeout)
     packages = cast("Sequence[str | Path]", spec.pop("packages", ()))
     classes = [kind, *map(_checked_class, errors)]
     program = None
@@ -150,12 +207,17 @@ async def start_actor(
     spec["name"] = spec.get("name") or kind.__name__
     process = await spawn(program, **spec)
     try:
-        await _construct(process, make_actor, classes, args, named)
-        actor = make_actor(await _offer_of(process))
+        conventions = await _construct(
+            process, conventions, classes, args, named, can_stop=seconds is not None
+        )
+        actor: Actor[_Spawned] = Actor(await _offer_of(process))
     except BaseException:
         await process.__aexit__(None, None, None)
         raise
-    actor._actor_process = process  # noqa: SLF001 - of this file
+    actor._conventions = conventions  # noqa: SLF001 - of this file
+    actor._actor_class = kind  # noqa: SLF001 - as above
+    actor._actor_process = process  # noqa: SLF001 - as above
+    actor._stop_timeout = seconds  # noqa: SLF001 - as above
     return actor
 
 
@@ -205,17 +267,21 @@ async def _offer_of(process: _Process) -> object:
 
 async def _construct(
     process: _Process,
-    make_proxy: Callable[[object], Proxy],
+    conventions: Conventions,
     classes: Sequence[type],
     args: Sequence[object],
     named: Mapping[str, object],
-) -> None:
-    """Have the process create its object, and offer that instead of its loader."""
+    *,
+    can_stop: bool,
+) -> Conventions:
+    """Have the process create its object, and offer that instead of its loader. Add the secret."""
     name = classes[0].__name__
     try:
-        load = make_proxy(await _offer_of(process))
+        load = Proxy(await _offer_of(process), typed=False)
         failure = await load([[each.__module__, each.__name__] for each in classes])
         if isinstance(failure, Proxy):
+            secret = await _configure(failure, is_typed=bool(conventions.typed), can_stop=can_stop)
+            failure._conventions = conventions = conventions._replace(secret=secret)  # noqa: SLF001 - a proxy's
             failure = await failure(*args, **named)
     except BrokenError as error:
         reason = await _exit_reason(process) or error
@@ -224,7 +290,22 @@ async def _construct(
         raise BrokenError(f"the actor {name} has ended while it started ({reason}){details}") from None
     match failure:
         case None:
-            return
+            return conventions
         case [str(raised), str(summary), str(traceback)]:
-            raise builtin_error(raised, f"cannot create a {name}: {summary}") from RemoteError(traceback)
+            raise builtin_error(raised, f"cannot create a {name}: {summary}") from remote_traceback(traceback)
     raise RemoteError(f"the process of the actor {name} has sent a malformed reply")
+
+
+async def _configure(constructor: Proxy, *, is_typed: bool, can_stop: bool) -> int:
+    """Give the process its options, and return the creator's secret, or 0 on a node of 0.4."""
+    try:
+        secret = await constructor.configure(is_typed=is_typed, can_stop=can_stop)
+    except AttributeError:
+        if can_stop:
+            raise OutdatedNodesError(
+                "stop_timeout needs wetware 0.5, but the actor's node is older: upgrade that node"
+            ) from None
+        return 0
+    if type(secret) is not int or not 0 < secret < 1 << 64:
+        raise RemoteError("the process of an actor has sent a malformed reply")
+    return secret

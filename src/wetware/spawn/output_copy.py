@@ -18,6 +18,7 @@ import codecs
 import contextlib
 import logging
 import sys
+from contextvars import Context
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -210,7 +211,8 @@ def copy_inherited_output(process: ProcessHandle, spec: Mapping[str, object], ow
     for name in ("stdout", "stderr"):
         if spec.get(name) == "inherit":
             copy = _Copy(process, _destination(name), owner)
-            task = asyncio.create_task(copy.run(), name=f"copy {name}")
+            # Jupyter would find the spawner's cell in its context, and show all later output there.
+            task = asyncio.create_task(copy.run(), name=f"copy {name}", context=Context())
             _copies[task] = copy
             task.add_done_callback(_copies.pop)
             process.output_copies += (task,)

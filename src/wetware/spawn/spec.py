@@ -14,6 +14,7 @@ from wetware.spawn.arguments import check_values
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
+    from datetime import timedelta
     from pathlib import Path
 
     from wetware.base.limit_table import LimitSpec
@@ -104,10 +105,13 @@ class ActorSpec(TypedDict, total=False):
     Attributes:
         typed: Whether values keep their types; True by default. A list also names the classes of results.
         errors: The exception classes that keep their class and fields, in both directions.
+        stop_timeout: How long the actor may clean up before it is killed, when its `async with` block ends
+            or its supervisor stops it: seconds, or text such as "5s". By default, it is killed at once.
     """
 
     typed: Typed
     errors: Collection[type[Exception]]
+    stop_timeout: float | str | timedelta | None
 
 
 class HostActorSpec(ActorSpec, total=False):

@@ -39,7 +39,15 @@ class MethodServer(HostObject_Server):
         self._methods = methods
 
     async def call(
-        self, *, method: str, arguments: memoryview, number: str, handles: object, context: object
+        self,
+        *,
+        method: str,
+        arguments: memoryview,
+        number: str,
+        handles: object,
+        secret: int = 0,
+        shapes: object = b"",
+        context: object,
     ) -> HostObject_CallResults_Fields:
         try:
             if (function := self._methods().get(method)) is None:

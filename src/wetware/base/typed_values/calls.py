@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 __all__ = ["IN_TYPED_SNIPPET", "encode_typed_call", "explained", "take_shape", "typed_call_data"]
 __all__ += ["unpacking_arguments"]
 
-IN_TYPED_SNIPPET: Final = [False]
-"""In a guest, whether the latest snippet has the option, so that all its calls have it."""
+IN_TYPED_SNIPPET: Final[list[bool | None]] = [None]
+"""In a guest, whether the latest snippet has the option, so that all its calls have it. None without one."""
 _REFUSALS: Final = frozenset(
     {"keywords must be strings", *(f"the argument {key} is unknown, or is given twice" for key in (None, 0))}
 )

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     _Rebuilder = Callable[..., object]
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
-__all__ += ["HAS_NOTED_DECIMAL", "convert_record", "warn_of_decimal"]
+__all__ += ["HAS_NOTED_DECIMAL", "DecimalText", "convert_record", "marking_decimals", "warn_of_decimal"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -48,6 +48,12 @@ _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
 HAS_NOTED_DECIMAL: Final = [False]
 """Whether this program knows that decimals become text. A guest leaves the warning to its host."""
+
+
+class DecimalText(str):
+    """The text of a decimal, in data that was converted with `marking_decimals`."""
+
+    __slots__ = ()
 
 
 def warn_of_decimal() -> None:
@@ -257,7 +263,7 @@ def to_plain(
     if _is_instance_of(value, "decimal", "Decimal"):
         if image is _to_png:  # an agent's tools have no option, and a result warns when it is read
             warn_of_decimal()
-        return str(value)
+        return DecimalText(value) if image is marking_decimals else str(value)
     is_kept = isinstance(value, str | int | float | bytes)  # as `plain_data.encode` has them
     return value if is_kept else _convert_object(value, max_items, image, declared)
 
@@ -297,6 +303,11 @@ def _to_png(mode: str, width: int, height: int, pixels: bytes) -> bytes:
         (len(chunk) - 4).to_bytes(4) + chunk + zlib.crc32(chunk).to_bytes(4)
         for chunk in (b"IHDR" + header, b"IDAT" + zlib.compress(rows, 1), b"IEND")
     )
+
+
+def marking_decimals(mode: str, width: int, height: int, pixels: bytes) -> bytes:
+    """As the `image` of `to_sendable`, convert as by default, but turn decimals into `DecimalText`."""
+    return _to_png(mode, width, height, pixels)
 
 
 def to_sendable(value: object, image: _ImageConverter = _to_png, declared: Declared | None = None) -> object:

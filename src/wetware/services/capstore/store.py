@@ -15,12 +15,13 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
-from wetware.spawn.calls.exports import Proxy
+from wetware.spawn.calls.exports import Proxy, found_proxy
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Collection
 
+    from wetware.base.typed_values.envelope import Typed
     from wetware.schema.capstore_capnp import CapStore, VersionedStore_Entry
     from wetware.schema.core_capnp import Session
 
@@ -77,22 +78,38 @@ class Store:
         return (await self.capability.set(id=name, cap=offered_capability(capability))).version
 
     @overload
-    async def get(self, name: str) -> Proxy: ...
+    async def get(
+        self, name: str, *, typed: Typed = None, errors: Collection[type[Exception]] | None = None
+    ) -> Proxy: ...
     @overload
     async def get(self, name: str, kind: type[C]) -> C: ...
-    async def get(self, name: str, kind: type[C] | None = None) -> Client | C:
+    async def get(
+        self,
+        name: str,
+        kind: type[C] | None = None,
+        *,
+        typed: Typed = None,
+        errors: Collection[type[Exception]] | None = None,
+    ) -> Client | C:
         """Return the capability that is stored under a name.
 
         Args:
             name: the name of the entry.
             kind: the generated class of the interface. Without it, the client calls a Python object.
+            typed: whether values keep their types, as for `Proxy`. By default, the arguments of an actor
+                keep theirs, and so do the decimals in its results.
+            errors: the exception classes that keep their class and fields, if the callee lists them too.
 
         Raises:
             RemoteError: there is no such entry.
             BrokenError: the provider of the capability is gone.
         """
+        if kind is not None and (typed, errors) != (None, None):
+            raise LocalError("`typed` and `errors` apply only to a Python object: leave out the class")
         found = (await self.capability.get(id=name)).cap
-        return found._as(Proxy if kind is None else kind)  # noqa: SLF001 - clients are cast with `_as`
+        if kind is None or kind is Proxy:
+            return found_proxy(found, typed=typed, errors=errors)
+        return found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:
         """Delete an entry if it has this version, and return whether it was deleted.

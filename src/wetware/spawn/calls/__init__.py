@@ -7,7 +7,11 @@ The callee is served as a `HostObject`. `host_objects.py` has `exported`, and `o
 which methods it offers. `object_server.py` runs each call, within its limits on size and concurrency.
 `argument_reading.py` decodes the arguments, `typed.py` checks them against the type hints, and `callers.py`
 decides in which thread the function runs. `error_replies.py` and `error_messages.py` decide what the caller
-sees of an exception. `shielding.py` marks the functions that a caller cannot cancel.
+sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
+cannot cancel.
+
+An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` keeps the types of
+values in a call of an actor that was found by name.
 
 A function, object or process in a call is a *handle* (`handles.py`): the plain data has a placeholder, and
 the capability travels beside it. A generator is an object with one call per item (`generators.py`).

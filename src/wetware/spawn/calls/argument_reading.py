@@ -29,15 +29,23 @@ def reading_arguments(
     arguments: bytes | memoryview,
     handles: Sequence[Client],
     conventions: Callable[..., Conventions],
+    shapes: bytes | memoryview = b"",
 ) -> Steps[tuple[Arguments, int, bool]]:
-    """Return a call's checked arguments, their memory beyond their message, and whether it is typed."""
+    """Return a call's checked arguments, their memory beyond their message, and whether it is typed.
+
+    Only an actor passes the `shapes` that the call offers.
+    """
     sent = yield from decoding(arguments)
     size = (yield from measuring(sent)) if len(arguments) > SMALL_BYTES else 0
     packed = take_shape(sent)
     unclaimed: list[Unclaimed] = []
     if (places := take_places(sent)) is not None:
-        inherited = conventions(is_typed=packed is not None)
+        inherited = conventions(is_typed=packed is not None, offers_types=bool(shapes))
         yield from receiving_handles(sent, places, handles, inherited, None if IS_GUEST else unclaimed)
+    if shapes and packed is None:
+        from wetware.spawn.calls.offered_types import attach_shapes  # a host never needs it
+
+        attach_shapes(sent, shapes)
     converted, built = (
         yield from reading_typed_arguments(function, packed)
         if packed

@@ -14,7 +14,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.in_guest import IS_GUEST
-from wetware.base.typed_values.packing import SCALAR_TYPES, pack
+from wetware.base.typed_values.packing import SCALAR_TYPES
 from wetware.base.values.declared_fields import (
     conversion_of,
     declared_for,
@@ -22,27 +22,33 @@ from wetware.base.values.declared_fields import (
     sent_fields,
     written_hints,
 )
-from wetware.base.values.plain_values import to_sendable
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError, RemoteError
 from wetware.spawn.calls.typed import converting_each
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from wetware.base.steps import Steps
     from wetware.base.values.declared_fields import Declared
 
 __all__ = [
+    "MAX_TRACEBACK_LENGTH",
+    "REPORTED_ERRORS",
     "RefusedHandleError",
     "builtin_error",
     "checked_errors",
     "fields_of",
+    "is_rebuilt",
     "listed_class",
     "not_an_object",
     "rebuilding",
+    "remote_traceback",
 ]
 
+REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
+"""The exceptions of a function that reach any caller with their class and message."""
+MAX_TRACEBACK_LENGTH: Final = 8000
 _CALLERS_MISTAKES: Final = frozenset(
     {AttributeError, IndexError, KeyError, LookupError, PermissionError, TypeError, ValueError}
 )
@@ -69,28 +75,46 @@ def not_an_object(error: UnimplementedError) -> NotAnObjectError:
     )
 
 
-def builtin_error(raised: str, message: str) -> Exception:
-    """Return the exception for the name of a built-in class. Any other name gives a `RuntimeError`."""
+def is_rebuilt(raised: str) -> bool:
+    """Return whether a caller builds an exception of the built-in class with this name."""
     kind = vars(builtins).get(raised)
-    if not (isinstance(kind, type) and issubclass(kind, _REBUILT_BASES) and kind.__module__ == "builtins"):
+    return isinstance(kind, type) and issubclass(kind, _REBUILT_BASES) and kind.__module__ == "builtins"
+
+
+def builtin_error(raised: str, message: str, is_for_creator: bool = False) -> Exception:
+    """Return the exception for the name of a built-in class. Any other name gives a `RuntimeError`.
+
+    With `is_for_creator`, `except RuntimeError` also catches it, unless it is one of the `REPORTED_ERRORS`.
+    That is what any other caller gets in its place, and what an actor's creator got before 0.5.
+    """
+    if not is_rebuilt(raised):
         raised = "RuntimeError"
-    elif issubclass(kind, UnicodeError):  # its subclasses cannot be built from a message
+    kind = vars(builtins)[raised]
+    if issubclass(kind, UnicodeError):  # its subclasses cannot be built from a message
         raised = "UnicodeError"
-    return _class_for(raised)(message)
+    needs_base = is_for_creator and not issubclass(kind, (*REPORTED_ERRORS, RuntimeError))
+    return _class_for(raised, is_runtime_error=needs_base)(message)
 
 
 @cache
-def _class_for(name: str) -> type[Exception]:
+def _class_for(name: str, *, is_runtime_error: bool) -> type[Exception]:
     """Return a built-in class, or one that both it and `except RemoteError` catch."""
     kind: type[Exception] = vars(builtins)[name]
-    if kind in _CALLERS_MISTAKES:
+    if kind in _CALLERS_MISTAKES and not is_runtime_error:
         return kind
 
     def reduce(error: Exception) -> tuple[object, ...]:
-        return builtin_error, (name, str(error))
+        return builtin_error, (name, str(error), True) if is_runtime_error else (name, str(error))
 
+    bases = (kind, RuntimeError, RemoteError) if is_runtime_error else (kind, RemoteError)
     # It has the built-in name, by which hosts recognise a snippet's error.
-    return type(name, (kind, RemoteError), {"__module__": "builtins", "__reduce__": reduce})
+    return type(name, bases, {"__module__": "builtins", "__reduce__": reduce})
+
+
+def remote_traceback(text: str) -> RemoteError:
+    """Return the cause of an actor's exception. Python prints it, so it must not control a terminal."""
+    shown = "".join(each for each in text[-MAX_TRACEBACK_LENGTH:] if each.isprintable() or each == "\n")
+    return RemoteError(f"in the actor:\n{shown.rstrip()}")
 
 
 def checked_errors(errors: Iterable[type[Exception]]) -> tuple[type[Exception], ...]:
@@ -104,15 +128,13 @@ def checked_errors(errors: Iterable[type[Exception]]) -> tuple[type[Exception], 
     return cast("tuple[type[Exception], ...]", listed)
 
 
-def fields_of(error: Exception, kind: type, *, is_typed: bool) -> tuple[list[object], bool]:
+def fields_of(
+    error: Exception, kind: type, converted: Callable[[object, Declared | None], object]
+) -> tuple[list[object], bool]:
     """Return the converted arguments and fields of an exception, as an instance of its listed class.
 
     Also return whether its text may be shown. By default, that is the `repr` of its constructor's arguments.
     """
-
-    def converted(value: object, declared: Declared | None) -> object:
-        return pack(value, declared) if is_typed else to_sendable(value, declared=declared)
-
     hints = hints_of(kind)
     is_dataclass = conversion_of(kind) == "dataclass"
     names = sent_fields(kind) if is_dataclass else written_hints(kind) or vars(error)
@@ -149,12 +171,13 @@ def rebuilding(kind: type[Exception], message: str, sent: object) -> Steps[Excep
             raise ValueError(f"the fields of a {kind.__name__} are malformed")
     hints = hints_of(kind)
     error = kind.__new__(kind)  # its constructor may take other arguments than its fields
-    error.args = (message,) if arguments is None else tuple(arguments)
+    # A frozen dataclass refuses `setattr`.
+    object.__setattr__(error, "args", (message,) if arguments is None else tuple(arguments))
     for name, value in fields.items():
         # A callee must not replace a method or a constant of the caller's class.
         if type(name) is not str or name.startswith("_") or (name not in hints and hasattr(kind, name)):
             yield 1
             continue
         (converted,) = yield from converting_each([value], [hints.get(name, object)], name)
-        object.__setattr__(error, name, converted)  # a frozen dataclass refuses `setattr`
+        object.__setattr__(error, name, converted)
     return error

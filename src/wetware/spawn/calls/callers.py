@@ -14,6 +14,7 @@ from wetware.capnp.runtime import Server
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
+    from concurrent.futures import Executor
 
 
 __all__ = ["Caller", "ThreadCaller", "run_in_context"]
@@ -35,14 +36,19 @@ class Caller(Protocol):
 
 
 class ThreadCaller:
-    """Calls one object's plain functions in threads. The node needs the loop's own few threads."""
+    """Calls one object's plain functions in threads. The node needs the loop's own few threads.
+
+    Args:
+        max_threads: The maximum number of running calls.
+        pool: Runs the calls; by default a new pool of that many threads.
+    """
 
     call_in = "thread"
 
-    def __init__(self, max_threads: int) -> None:
+    def __init__(self, max_threads: int, pool: Executor | None = None) -> None:
         from concurrent.futures import ThreadPoolExecutor
 
-        self._pool = ThreadPoolExecutor(max_threads, "wetware-exported")
+        self._pool = pool or ThreadPoolExecutor(max_threads, "wetware-exported")
         self._slots = asyncio.Semaphore(max_threads)
         self._abandoned: set[asyncio.Future[tuple[object, Exception | None]]] = set()
 

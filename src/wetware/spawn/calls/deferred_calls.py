@@ -55,7 +55,7 @@ class _Copier:
 
 
 def defer_call(
-    method: str, args: Sequence[object], named: Mapping[str, object], conventions: Conventions
+    method: str, args: Sequence[object], named: Mapping[str, object], conventions: Conventions, shapes: bytes
 ) -> DeferredContent | None:
     """Return the params of a call without encoding them, or None if they are small or not plain data."""
     copier = _Copier()
@@ -67,7 +67,9 @@ def defer_call(
 
     def build() -> MessageBuilder:
         arguments, _no_handles = encode_call(copied_args, copied_named, conventions)
-        params = HostObject.CallParams.new(method=method, arguments=arguments)
+        params = HostObject.CallParams.new(
+            method=method, arguments=arguments, secret=conventions.secret, shapes=shapes or None
+        )
         return cast("MessageBuilder", params._m)  # noqa: SLF001 - of the wire layer
 
     return DeferredContent(build, copier.size) if copier.size >= _MIN_DEFERRED_BYTES else None

@@ -3,39 +3,39 @@
 `ValueError`, `LookupError`, `PermissionError`, and `TypeError` for invalid arguments, reach the caller with
 their message. Any other exception's message may be confidential, so it is logged on the host, and the caller
 learns only that the function failed. So it is with validation errors (`error_messages.py`).
+
+An actor has no secrets from its creator, which has written its code and can read its stderr.
 """
 
 from __future__ import annotations
 
 import logging
 import re
+import traceback
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from wetware.base.in_guest import IS_GUEST
+from wetware.spawn.calls.actor_role import THIS_ACTOR
+from wetware.spawn.calls.call_errors import MAX_TRACEBACK_LENGTH, REPORTED_ERRORS, is_rebuilt
 from wetware.spawn.calls.error_messages import shown_message
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
+__all__ = ["error_for_guest", "error_reply", "reply_for_creator", "traceback_of"]
 
-
-__all__ = ["EXIT_HANDLERS", "REPORTED_ERRORS", "error_for_guest", "error_reply"]
-
-REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
-EXIT_HANDLERS: Final[list[Callable[[SystemExit], None]]] = []
-"""In an actor, has the function that ends the process if a method calls `sys.exit`."""
+_MAX_MESSAGE_LENGTH: Final = 100_000
+_MAX_PART_LENGTH: Final = MAX_TRACEBACK_LENGTH // 4
+_TOLD_CALLER: Final = "an exported function has raised an error for its caller"
 _log = logging.getLogger("wetware.spawn.host_objects")  # its released name
 
 
 def error_for_guest(error: Exception, call_in: object, *, has_started: bool, has_run: bool) -> Exception:
     """Return the error that a guest may see, and log any other."""
     if isinstance(error, REPORTED_ERRORS) and not has_run:
-        if EXIT_HANDLERS:  # in an actor; the caller gets no traceback, and this may be a bug
-            _log.info("an exported function has raised an error for its caller", exc_info=error)
+        if THIS_ACTOR.exit:  # the caller gets no traceback, and this may be a bug
+            _log.info(_TOLD_CALLER, exc_info=error)
         return error
-    problem, hint = "has run, but its result cannot be returned" if has_run else "has failed", ""
-    if not has_started:
-        problem = "was not called, because the validation of its arguments has failed"
+    problem = _problem(has_started=has_started, has_run=has_run)
+    hint = ""
     with suppress(Exception):  # from the error's `__str__`
         # No common class marks these errors of sqlite3, Django, asyncio and others.
         if not IS_GUEST and re.search(r"\bthread\b|(event|different) loop", f"{error} {error.__cause__}"):
@@ -53,10 +53,55 @@ def error_for_guest(error: Exception, call_in: object, *, has_started: bool, has
     return RuntimeError(f"the host's function {problem}; see the host's log for the cause{hint}")
 
 
+def _problem(*, has_started: bool, has_run: bool) -> str:
+    if not has_started:
+        return "was not called, because the validation of its arguments has failed"
+    return "has run, but its result cannot be returned" if has_run else "has failed"
+
+
 def error_reply(error: Exception) -> dict[str, str]:
     """Return the fields of the reply that makes the caller raise an error of this built-in class."""
+    return {"raised": _builtin_name(error), "message": _without_surrogates(shown_message(error))}
+
+
+def reply_for_creator(error: Exception, *, has_started: bool, has_run: bool) -> dict[str, str]:
+    """Return the fields of the reply that gives an actor's creator an exception with all its details."""
+    _log.info(_TOLD_CALLER, exc_info=error)
+    if isinstance(error, REPORTED_ERRORS) and not has_run:
+        # As for any caller: the creator's own callers get this message if it does not catch the error.
+        return error_reply(error) | {"traceback": traceback_of(error)}
+    raised = _builtin_name(error)
+    message = "<exception str() failed>"
+    with suppress(Exception):
+        message = str(error)[:_MAX_MESSAGE_LENGTH]
+    if has_run or not has_started:  # it must not pass for the method's own error
+        raised = "RuntimeError"
+        message = f"the function {_problem(has_started=has_started, has_run=has_run)}: {message}"
+    elif raised != type(error).__name__ or not is_rebuilt(raised):
+        message = f"{type(error).__name__}: {message}".removesuffix(": ")
+    return {"raised": raised, "message": _without_surrogates(message), "traceback": traceback_of(error)}
+
+
+def traceback_of(error: Exception) -> str:
+    """Return the end of an exception's traceback, without the frames of wetware."""
+    described = traceback.TracebackException.from_exception(error)
+    chain = [described]
+    for each in chain:
+        each.stack[:] = [frame for frame in each.stack if "wetware/" not in frame.filename]
+        chain += filter(None, (each.__cause__, each.__context__, *(each.exceptions or ())))
+    # A long message must not push out the frames before it.
+    parts = [
+        part if len(part) <= _MAX_PART_LENGTH else f"{part[:_MAX_PART_LENGTH]}...\n"
+        for part in described.format()
+    ]
+    return _without_surrogates("".join(parts)[-MAX_TRACEBACK_LENGTH:])
+
+
+def _builtin_name(error: Exception) -> str:
+    # The caller builds the error from its message alone, which the subclasses of `UnicodeError` refuse.
     bases = UnicodeError.__mro__ if isinstance(error, UnicodeError) else type(error).__mro__
-    # The guest builds the error from its message alone, which the subclasses of `UnicodeError` refuse.
-    kind = next(kind.__name__ for kind in bases if kind.__module__ == "builtins")
-    message = shown_message(error)
-    return {"raised": kind, "message": message.encode(errors="backslashreplace").decode()}  # surrogates
+    return next(kind.__name__ for kind in bases if kind.__module__ == "builtins")
+
+
+def _without_surrogates(text: str) -> str:
+    return text.encode(errors="backslashreplace").decode()

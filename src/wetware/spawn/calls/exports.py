@@ -14,7 +14,7 @@ from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call,
 from wetware.base.typed_values.envelope import opened
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import decoding
-from wetware.base.values.plain_values import to_sendable
+from wetware.base.values.plain_values import to_sendable, warn_of_decimal
 from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc import runner as _runner  # noqa: F401 - it makes capabilities of exported objects
 from wetware.capnp.rpc.core.local import LocalCap
@@ -30,6 +30,7 @@ from wetware.spawn.calls.call_errors import (
     listed_class,
     not_an_object,
     rebuilding,
+    remote_traceback,
 )
 from wetware.spawn.calls.generators import CLOSE, GENERATOR_TYPES, NEXT_ITEM
 from wetware.spawn.calls.handles import (
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Typed
-    from wetware.schema.host_object_capnp import HostObject_CallResults_Fields
+    from wetware.schema.host_object_capnp import HostObject_CallParams_Fields, HostObject_CallResults_Fields
     from wetware.spawn.calls.handles import Arrival
 
     class Function(Protocol):
@@ -76,7 +77,8 @@ if TYPE_CHECKING:
 
 
 __all__ = ["ROUTE", "Exports", "LocalExports", "PlainClient", "Proxy", "Stream"]
-__all__ += ["call_over_rpc", "conventions_now", "encode_call", "outcome_of"]
+__all__ += ["call_over_rpc", "conventions_now", "encode_call", "found_proxy", "outcome_of"]
+__all__ += ["with_offered_types"]
 
 _NO_CONVENTIONS: Final = Conventions()
 _TYPED_CONVENTIONS: Final = Conventions(typed=True)
@@ -138,6 +140,13 @@ class Proxy(Client):
 
 PlainClient = Proxy
 """The former name of `Proxy`."""
+
+
+def found_proxy(found: Client, *, typed: Typed, errors: Collection[type[Exception]] | None) -> Proxy:
+    """Return the proxy for a capability that was found by name, and so may or may not be an actor."""
+    made = Proxy(hook_of(found), typed=typed, errors=errors)
+    made._conventions = made._conventions._replace(offers_types=True)  # noqa: SLF001 - of this file
+    return made
 
 
 class Exports(HostObject, Proxy):
@@ -268,9 +277,22 @@ class _LocalReply(NamedTuple):
 # --- a call ---
 def conventions_now(conventions: Conventions = _NO_CONVENTIONS) -> Conventions:
     """Return the conventions of a call, with the option `typed` of the running snippet."""
-    if IN_TYPED_SNIPPET[0] and conventions.typed is None:
+    if conventions.typed is not None or IN_TYPED_SNIPPET[0] is None:
+        return conventions
+    if IN_TYPED_SNIPPET[0]:
         return _TYPED_CONVENTIONS if conventions is _NO_CONVENTIONS else conventions._replace(typed=True)
-    return conventions
+    return conventions._replace(offers_types=False) if conventions.offers_types else conventions
+
+
+def with_offered_types(
+    args: Sequence[object], named: Mapping[str, object], conventions: Conventions
+) -> tuple[Sequence[object], Mapping[str, object], bytes]:
+    """Return the arguments to encode, and the shapes to send beside them, if the proxy offers its types."""
+    if not conventions.offers_types or conventions.typed is not None:
+        return args, named, b""
+    from wetware.spawn.calls.offered_types import offer  # most programs look nothing up by name
+
+    return offer(args, named)
 
 
 def encode_call(
@@ -300,7 +322,12 @@ def _as_argument(value: object, conventions: Conventions) -> object:
 
 
 async def call_over_rpc(
-    target: Client, method: str, arguments: bytes, handles: Sequence[object], conventions: Conventions
+    target: Client,
+    method: str,
+    arguments: bytes,
+    handles: Sequence[object],
+    conventions: Conventions,
+    shapes: bytes = b"",
 ) -> Reply:
     """Send an encoded call, and return its reply."""
     end = resolved(hook_of(target))  # `local` would also see through the membranes that only revoke
@@ -311,15 +338,20 @@ async def call_over_rpc(
     else:
         callee = HostObject(hook_of(target))
         try:
+            params: HostObject_CallParams_Fields = {"method": method, "arguments": arguments}
             if handles:
-                sent = cast("list[HostObject]", await capabilities_of(handles, conventions))
-                pending = callee.call(method=method, arguments=arguments, handles=sent)
-            else:
-                pending = callee.call(method=method, arguments=arguments)
-            del arguments  # the message has a copy, and a guest may have many large calls in progress
+                params["handles"] = cast("list[HostObject]", await capabilities_of(handles, conventions))
+            if conventions.secret:
+                params["secret"] = conventions.secret
+            if shapes:
+                params["shapes"] = shapes
+            pending = callee.call(**params)
+            del arguments, params  # the message has a copy, and a guest may have many large calls in progress
             reply = await pending
         except UnimplementedError as error:
             raise not_an_object(error) from None
+    if shapes and reply.raised in ("", HAS_HANDLES) and not _shape_of(reply) and b'["decimal"]' in shapes:
+        warn_of_decimal()  # the callee is not a typed actor
     if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
         raise RefusedHandleError(
             "the receiver of this call cannot take a handle: it is a component, or it or a node on the way "
@@ -335,15 +367,16 @@ async def outcome_of(reply: Reply, method: str, conventions: Conventions) -> obj
     raised = reply.raised
     content = reply.result
     if raised and not content:
-        raise builtin_error(raised, explained(reply.message))
-    if len(content) > conventions.max_reply_bytes:
+        raise _failure(reply, conventions)
+    size = len(content) + len(_shape_of(reply)) if conventions.offers_types else len(content)
+    if size > conventions.max_reply_bytes:
         raise RemoteError(
             f"the result is larger than {conventions.max_reply_bytes} bytes as JSON: send parts"
         )
     steps = _reading(reply, bytes(content), conventions, is_extended=bool(raised))
     try:
         # A guest blocks only itself.
-        value = finish(steps) if IS_GUEST else await in_steps_for(conventions, steps, len(content))
+        value = finish(steps) if IS_GUEST else await in_steps_for(conventions, steps, size)
     except (TypeError, ValueError, RecursionError) as error:  # it must not pass for the function's own error
         if IS_GUEST and isinstance(error, TypedValueError):  # such as for a missing library
             raise
@@ -354,6 +387,23 @@ async def outcome_of(reply: Reply, method: str, conventions: Conventions) -> obj
         finally:
             del value  # its traceback refers to this frame, and the cycle would keep the proxy alive
     return value
+
+
+def _shape_of(reply: Reply) -> bytes | memoryview:
+    """Return a reply's field `shape`. The replies of components and of direct calls lack it."""
+    return getattr(reply, "shape", b"")
+
+
+def _failure(reply: Reply, conventions: Conventions, listed: Exception | None = None) -> Exception:
+    """Return the exception of a failed call. For an actor's creator, its cause has the traceback."""
+    traceback = getattr(reply, "traceback", "") if conventions.secret else ""
+    error = listed
+    if error is None:
+        is_detailed = bool(traceback) and not reply.result  # otherwise, any caller gets its built-in class
+        error = builtin_error(reply.raised, explained(reply.message), is_detailed)
+    if traceback:
+        BaseException.__setattr__(error, "__cause__", remote_traceback(traceback))  # it may be frozen
+    return error
 
 
 def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_extended: bool) -> Steps[object]:
@@ -367,14 +417,18 @@ def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_exten
             case _:
                 raise ValueError("its reply is malformed")
         if reply.raised != HAS_HANDLES and kind is None:
-            return builtin_error(reply.raised, reply.message)
+            return _failure(reply, conventions)
         yield from receiving_handles(value, places, reply.handles, conventions)
         value = value[1]
     if conventions.typed:
         value = yield from receiving(opened(value), conventions.typed)
+    elif conventions.offers_types and (shape := _shape_of(reply)):
+        from wetware.spawn.calls.offered_types import restoring_decimals
+
+        value = yield from restoring_decimals(value, shape)
     if kind is None or reply.raised == HAS_HANDLES:
         return value
-    return (yield from rebuilding(kind, reply.message, value))
+    return _failure(reply, conventions, (yield from rebuilding(kind, reply.message, value)))
 
 
 async def _call(target: Proxy, method: str, /, *args: object, **named: object) -> object:
@@ -382,7 +436,10 @@ async def _call(target: Proxy, method: str, /, *args: object, **named: object) -
         call = _call(target, method, *args, **named)
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, loop))
     conventions = target._conventions  # noqa: SLF001 - as above
-    reply = await call_over_rpc(target, method, *encode_call(args, named, conventions), conventions)
+    listed, by_name, shapes = with_offered_types(args, named, conventions)
+    reply = await call_over_rpc(
+        target, method, *encode_call(listed, by_name, conventions), conventions, shapes
+    )
     return await outcome_of(reply, method, conventions)
 
 

@@ -44,6 +44,8 @@ __all__ = [
     "HAS_SENT_HANDLES",
     "MAX_HANDLES",
     "NEEDS_HINT",
+    "NO_SHAPES",
+    "OWN_OBJECT",
     "PLACES_KEY",
     "Arrival",
     "Conventions",
@@ -67,6 +69,10 @@ HAS_HANDLES: Final = "Handles"
 """The `raised` of a successful reply that has handles."""
 NEEDS_HINT: Final = "needs a type hint such as `wetware.Proxy` or `Callable[..., Awaitable]`"
 """The end of the message with which a parameter refuses a handle."""
+NO_SHAPES: Final = b"null"
+"""The shapes of a call that offers its types, or of the reply, if there is only plain data."""
+OWN_OBJECT: Final = "own"
+"""In an actor's reply to its creator, the detail of a handle that may be shown the creator's secret."""
 HAS_SENT_HANDLES: Final = [False]
 """Whether this program has sent a handle."""
 
@@ -80,6 +86,9 @@ class Conventions(NamedTuple):
         adopt: Makes an object that this side sends follow a `call_in`.
         max_reply_bytes: If a host's caller has sent the handle, the limit on that caller's arguments.
         sender: That caller, which pays for decoding the replies.
+        wrap: Turns a received handle into the form that the program gets, such as a blocking one.
+        offers_types: Whether a call without `typed` offers its types to an actor (`offered_types.py`).
+        secret: For an actor's creator, the number that identifies it to that actor (`actor_role.py`).
     """
 
     typed: Typed = None
@@ -87,6 +96,9 @@ class Conventions(NamedTuple):
     adopt: Callable[[Capability], Capability] | None = None
     max_reply_bytes: int = sys.maxsize
     sender: Sender | None = None
+    wrap: Callable[[object], object] | None = None
+    offers_types: bool = False
+    secret: int = 0
 
 
 class Arrival(NamedTuple):
@@ -107,7 +119,8 @@ class Arrival(NamedTuple):
         """Return the handle. Raises `ValueError`."""
         if self.kind not in BUILDERS:
             raise ValueError("a handle's kind is unknown; its receiver may need a later version of wetware")
-        return BUILDERS[self.kind](self)
+        built = BUILDERS[self.kind](self)
+        return built if self.conventions.wrap is None else self.conventions.wrap(built)
 
     def hook_for_this_loop(self) -> Hook | None:
         """Return the capability for a client that, unlike a proxy, cannot move its calls to this loop."""
@@ -268,7 +281,10 @@ def receiving_handles(
     def build(index: int, kind: str, details: list[object]) -> object:
         if index >= len(capabilities) or not (capability := capabilities[index]):
             raise ValueError("a handle was lost on its way: upgrade all nodes to wetware 0.4")
-        arrival = Arrival(capability, kind, details, conventions)
+        # An actor may return the handle of a stranger, who could otherwise pose as its creator.
+        is_stranger = conventions.secret and OWN_OBJECT not in details
+        inherited = conventions._replace(secret=0) if is_stranger else conventions
+        arrival = Arrival(capability, kind, details, inherited)
         if unclaimed is None:
             return arrival.build()
         unclaimed.append(Unclaimed(arrival))

@@ -3,7 +3,8 @@
 Invariants:
 
 1. Arguments are checked against the signature and its type hints before the call (`argument_reading.py`).
-2. An exception reaches the caller only as far as `error_replies.py` or the object's listed errors allow.
+2. An exception reaches the caller only as far as `error_replies.py` or the object's listed errors allow. A
+   caller is an actor's creator only if its call has the secret (`actor_role.py`).
 3. `max_calls` is enforced on the host, across all holders of the object. A call counts as soon as its
    arguments are valid, even if the function then fails.
 4. The arguments of a call are limited to `MAX_ARGUMENT_BYTES` bytes. In a host, calls to an object wait while
@@ -35,10 +36,8 @@ from wetware.base.allowance import UsageLimiter
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import QUEUES, Place, UnfinishedError, briefly
 from wetware.base.typed_values.calls import take_shape
-from wetware.base.typed_values.packing import pack
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import SMALL_BYTES, encode_or_copy
-from wetware.base.values.plain_values import to_sendable
 from wetware.capnp.client import Client, hook_of, resolved
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, answered_probe
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
@@ -46,14 +45,23 @@ from wetware.capnp.rpc.large_calls import in_steps_for, postponing_cancellation
 from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.calls.actor_role import THIS_ACTOR
 from wetware.spawn.calls.argument_reading import reading_arguments, reading_typed_arguments
 from wetware.spawn.calls.call_errors import fields_of
 from wetware.spawn.calls.callers import Caller, ThreadCaller, run_in_context
 from wetware.spawn.calls.decoded_arguments import DecodedArguments
 from wetware.spawn.calls.error_messages import shown_message
-from wetware.spawn.calls.error_replies import EXIT_HANDLERS, error_for_guest, error_reply
+from wetware.spawn.calls.error_replies import error_for_guest, error_reply, reply_for_creator, traceback_of
 from wetware.spawn.calls.generators import CLOSE, GENERATOR_TYPES, GeneratorSource
-from wetware.spawn.calls.handles import HAS_HANDLES, Conventions, capabilities_of, split_handles
+from wetware.spawn.calls.handles import (
+    HAS_HANDLES,
+    NO_SHAPES,
+    OWN_OBJECT,
+    Conventions,
+    capabilities_of,
+    split_handles,
+)
+from wetware.spawn.calls.reply_forms import ReplyForm
 from wetware.spawn.calls.shielding import warn_of_cancellation
 from wetware.spawn.calls.typed import are_exact_arguments, converting_arguments, signature_and_hints
 
@@ -64,6 +72,7 @@ if TYPE_CHECKING:
     from wetware.base.values.declared_fields import Declared
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.wire.message_reader import Sender
+    from wetware.spawn.calls.reply_forms import Encoded
 
 __all__ = [
     "IDEMPOTENCY_KEY",
@@ -71,6 +80,7 @@ __all__ = [
     "MAX_CONCURRENT_CALLS",
     "MAX_DECODED_BYTES",
     "ExportedObject",
+    "called_in_threads",
     "exported_generator",
 ]
 
@@ -124,6 +134,11 @@ class _Heritage(NamedTuple):
             behind.threads = behind.threads or self.threads
             behind.errors += tuple(kind for kind in self.errors if kind not in behind.errors)
         return held if self.caller is None else self.caller().adopt(held)
+
+
+def called_in_threads(held: Client | Server, threads: ThreadCaller) -> Client | Server:
+    """Return a capability whose plain functions run in `threads`, unless it has its own, or has none here."""
+    return _Heritage((), threads, None).adopt(held)
 
 
 def _behind_leashes(held: Client | Server) -> ExportedObject | None:
@@ -210,14 +225,32 @@ class ExportedObject(HostObject_Server):
         return self._methods
 
     async def call(
-        self, *, method: str, arguments: Any, number: str, handles: Sequence[Client] = (), context: Any
+        self,
+        *,
+        method: str,
+        arguments: Any,
+        number: str,
+        handles: Sequence[Client] = (),
+        secret: int = 0,
+        shapes: bytes | memoryview = b"",
+        context: Any,
     ) -> Any:
         if (caller := getattr(context, "tag", None)) is not None and self._caller is None:
             # With this object's own limits, one run's waiting calls would hold up all other runs.
             return await caller.view_of(self).call(
                 method=method, arguments=arguments, number=number, handles=handles, context=context
             )
-        return await self.in_own_context(self.invoke(method, arguments, number, context, handles))
+        is_creator = secret == THIS_ACTOR.secret
+        offered = shapes if THIS_ACTOR.is_typed else b""
+        request = method, arguments, number, context, handles, is_creator, offered
+        if (gate := THIS_ACTOR.gate) is None:
+            return await self.in_own_context(self.invoke(*request))
+        return await gate.serve(
+            lambda: self.in_own_context(self.invoke(*request)),
+            method,
+            is_creator=is_creator,
+            is_shielded=self.shielded.get(method, False),
+        )
 
     def in_own_context(self, handler: Coroutine[Any, Any, Any]) -> Awaitable[Any]:
         """Run `handler` in a copy of the `contextvars` context of its `Caller`, or else of the export.
@@ -228,14 +261,22 @@ class ExportedObject(HostObject_Server):
         return run_in_context(handler, context.copy())
 
     async def invoke(
-        self, method: str, arguments: Any, number: str, call: object = None, handles: Sequence[Client] = ()
+        self,
+        method: str,
+        arguments: Any,
+        number: str,
+        call: object = None,
+        handles: Sequence[Client] = (),
+        is_creator: bool = False,
+        shapes: bytes | memoryview = b"",
     ) -> Any:
         """Call a method in the current context, and return the fields of the reply."""
         function = self._methods.get(method)
         if function is None:
             known = ", ".join(sorted(filter(None, self._methods))) or "none"
             return error_reply(AttributeError(f"there is no method {method[:80]!r}; there are: {known}"))
-        if len(arguments) > (limit := getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)):
+        limit = getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)
+        if len(arguments) > limit or len(shapes) > limit:
             return error_reply(ValueError(f"the arguments are larger than {limit} bytes as JSON"))
         sender: Sender | None = getattr(call, "sender", None)
         caller, has_started, has_run = self.threads if self._caller is None else self._caller(), False, False
@@ -249,10 +290,9 @@ class ExportedObject(HostObject_Server):
                 must_wait = (QUEUES and Place.is_taken(sender)) or (
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
-                if must_wait or len(arguments) > SMALL_BYTES or handles:
-                    steps = reading_arguments(
-                        function, arguments, handles, partial(self._conventions, sender=sender)
-                    )
+                if must_wait or len(arguments) > SMALL_BYTES or handles or (shapes and shapes != NO_SHAPES):
+                    conventions = partial(self._conventions, sender=sender)
+                    steps = reading_arguments(function, arguments, handles, conventions, shapes)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = sent = plain_data.decode(bytes(arguments))
@@ -299,41 +339,46 @@ class ExportedObject(HostObject_Server):
             if type(result) in _SCALAR_TYPES:
                 if isinstance(result, _TEXT_TYPES) and len(result) > SMALL_BYTES:
                     await _wait_for_room(sender, len(result))
-                return {"result": plain_data.encode_converted(result)}
+                encoded = plain_data.encode_converted(result)
+                return {"result": encoded, "shape": NO_SHAPES} if shapes else {"result": encoded}
             declared = declaration.result if self.source is None else self.source.declared
-            fields: dict[str, object] = {}
+            form = ReplyForm(is_typed, bool(shapes), is_creator)
             try:
-                if is_typed:
-                    copied = encode_or_copy(pack(result, declared).sealed(), is_converted=True)
-                else:
-                    copied = encode_or_copy(result, declared)
+                copied, fields = form.encode(result, declared)
             except LocalError:  # only then is it worth looking for handles
                 if getattr(function, "refuses_typed", False) is True:
                     raise
                 if isinstance(result, GENERATOR_TYPES):
                     result = exported_generator(result, declared)
-                copied, sent = await self._extended("", result, declared, is_typed=is_typed)
-                fields = {"raised": HAS_HANDLES, "message": _OLD_CALLERS_MESSAGE, "handles": sent}
+                copied, fields = await self._extended("", result, declared, form)
+                fields |= {"raised": HAS_HANDLES, "message": _OLD_CALLERS_MESSAGE}
             del args, kwargs, result  # only the copy is charged
             fields["result"] = copied if isinstance(copied, bytes) else await self._encode(copied, call)
             return fields  # noqa: TRY300 - encoding can fail too
         except Exception as error:  # noqa: BLE001 - the function may raise anything
             call_in = getattr(caller or getattr(function, "__self__", None), "call_in", None)  # or of `Tools`
+            form = ReplyForm(is_typed, bool(shapes), is_creator)
             if has_started and not has_run and isinstance(error, self.errors):
                 try:
-                    return await self._listed_error_reply(error, call, is_typed=is_typed)
+                    return await self._listed_error_reply(error, call, form)
                 except Exception as problem:  # noqa: BLE001 - so may the exception's fields
-                    return error_reply(error_for_guest(problem, call_in, has_started=True, has_run=True))
-            return error_reply(error_for_guest(error, call_in, has_started=has_started, has_run=has_run))
+                    error = problem
+                    has_run = True
+            # A creator may have left its call, and then only the log shows the error.
+            if not is_creator or self.shielded.get(method) or getattr(call, "done", False):
+                shown = error_for_guest(error, call_in, has_started=has_started, has_run=has_run)
+            if is_creator:
+                return reply_for_creator(error, has_started=has_started, has_run=has_run)
+            return error_reply(shown)
         except asyncio.CancelledError as cancelled:
             # If the call is still open, the method has only awaited something that was cancelled.
             was_torn = has_started and not has_run and getattr(call, "done", False)
-            if EXIT_HANDLERS and was_torn and self.source is None and method not in self.shielded:
+            if THIS_ACTOR.exit and was_torn and self.source is None and method not in self.shielded:
                 warn_of_cancellation(function, cancelled)
             raise
         except SystemExit as end:
-            for handler in EXIT_HANDLERS:
-                handler(end)
+            if THIS_ACTOR.exit:
+                THIS_ACTOR.exit(end)
             raise
         finally:
             self._semaphore.release()
@@ -353,7 +398,9 @@ class ExportedObject(HostObject_Server):
             self._waiting_calls -= 1
             timer.cancel()
 
-    def _conventions(self, *, is_typed: bool, sender: Sender | None = None) -> Conventions:
+    def _conventions(
+        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None
+    ) -> Conventions:
         heritage = _Heritage(self.errors, self.threads, self._caller)
         return Conventions(
             typed=is_typed or None,
@@ -361,24 +408,30 @@ class ExportedObject(HostObject_Server):
             adopt=heritage.adopt if any(heritage) else None,
             max_reply_bytes=sys.maxsize if IS_GUEST else MAX_ARGUMENT_BYTES,
             sender=sender,
+            offers_types=offers_types,
         )
 
     async def _extended(
-        self, name: str, value: object, declared: Declared | None, *, is_typed: bool
-    ) -> tuple[bytes | tuple[Steps[bytes], int], list[Client | Server]]:
-        """Return `encode_or_copy` of an extended reply (`host_object.capnp`), and its capabilities."""
-        converted = pack(value, declared).sealed() if is_typed else to_sendable(value, declared=declared)
+        self, name: str, value: object, declared: Declared | None, form: ReplyForm
+    ) -> tuple[Encoded, dict[str, object]]:
+        """Like `ReplyForm.encode`, for an extended reply (`host_object.capnp`)."""
+        converted, fields = form.seal(form.convert(value, declared))
         plain, places, handles = split_handles([name, converted])
+        for place, handle in zip(places, handles, strict=True):
+            if form.is_for_creator and isinstance(handle, ExportedObject):
+                cast("list[object]", place).append(OWN_OBJECT)
         copied = encode_or_copy([*plain, places], is_converted=True)
-        return copied, await capabilities_of(handles, self._conventions(is_typed=is_typed))
+        fields["handles"] = await capabilities_of(handles, self._conventions(is_typed=form.is_typed))
+        return copied, fields
 
-    async def _listed_error_reply(self, error: Exception, call: object, *, is_typed: bool) -> object:
+    async def _listed_error_reply(self, error: Exception, call: object, form: ReplyForm) -> object:
         kind = next(base for base in type(error).__mro__ if base in self.errors)
-        fields, shows_message = fields_of(error, kind, is_typed=is_typed)
-        copied, handles = await self._extended(kind.__name__, fields, None, is_typed=is_typed)
-        result = copied if isinstance(copied, bytes) else await self._encode(copied, call)
-        reply = error_reply(error) | ({} if shows_message else {"message": kind.__name__})
-        return {**reply, "result": result, "handles": handles}
+        sent, shows_message = fields_of(error, kind, form.convert)
+        copied, fields = await self._extended(kind.__name__, sent, None, form)
+        fields["result"] = copied if isinstance(copied, bytes) else await self._encode(copied, call)
+        if form.is_for_creator:
+            fields["traceback"] = traceback_of(error)
+        return fields | error_reply(error) | ({} if shows_message else {"message": kind.__name__})
 
     async def _encode(self, copied: tuple[Steps[bytes], int], call: object) -> bytes:
         """Encode the copy of a large result in steps, at the caller's cost."""

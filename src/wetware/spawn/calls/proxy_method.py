@@ -7,12 +7,12 @@ import sys
 import warnings
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Final, NoReturn, TypeVar, cast
 
 if TYPE_CHECKING:
     from types import CodeType
 
-__all__ = ["method_of"]
+__all__ = ["ProxyMethod", "method_of"]
 
 _Proxy = TypeVar("_Proxy")
 
@@ -64,8 +64,11 @@ class ProxyMethod(partial[Awaitable[object]]):
         return f"<method {self.args[1]} of a capability, which must be called>"
 
 
-def method_of(call: Callable[[_Proxy, str], Awaitable[object]], proxy: _Proxy, name: str) -> ProxyMethod:
+def method_of(
+    call: Callable[[_Proxy, str], object], proxy: _Proxy, name: str, kind: type[ProxyMethod] | None = None
+) -> ProxyMethod:
     """Return the result of a proxy's `__getattr__`, which must call this directly."""
-    method, reader = ProxyMethod(call, proxy, name), sys._getframe(2)  # noqa: SLF001 - as above
+    method = (kind or ProxyMethod)(cast("Callable[..., Awaitable[object]]", call), proxy, name)
+    reader = sys._getframe(2)  # noqa: SLF001 - as above
     method._read_at = reader.f_code, reader.f_lasti  # noqa: SLF001 - of this file
     return method

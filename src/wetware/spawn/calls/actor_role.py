@@ -1,0 +1,46 @@
+"""What makes the calls of a program those of an actor. `guest/actor_program.py` fills it in.
+
+`object_server.py` serves every exported object, in hosts and in guests. In any other program than an actor,
+`THIS_ACTOR` keeps its defaults, so no caller is a creator, and the types that a call offers are ignored.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+__all__ = ["STOP", "THIS_ACTOR", "ActorRole"]
+
+STOP: Final = "__stop__"
+"""The method with which a creator stops its actor. No object offers such a name (`offered_methods.py`)."""
+
+
+class _Gate(Protocol):
+    async def serve(
+        self, handle: Callable[[], Awaitable[object]], method: str, *, is_creator: bool, is_shielded: bool
+    ) -> object: ...
+
+
+class ActorRole:
+    """The settings of the running program.
+
+    Attributes:
+        exit: Ends the process if a method calls `sys.exit`. It is None unless the program is an actor.
+        secret: The random number that identifies the creator's calls. Only the loader has given it out, and
+            only a holder of the process's capability can call that.
+        is_typed: Whether the actor uses the types that a call offers (`offered_types.py`).
+        gate: With the option `stop_timeout`, what all calls pass (`guest/actor_stop.py`).
+    """
+
+    __slots__ = ("exit", "gate", "is_typed", "secret")
+
+    def __init__(self) -> None:
+        self.exit: Callable[[SystemExit], None] | None = None
+        self.secret: int | None = None
+        self.is_typed = False
+        self.gate: _Gate | None = None
+
+
+THIS_ACTOR: Final = ActorRole()
