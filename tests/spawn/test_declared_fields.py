@@ -422,7 +422,8 @@ async def test_standard_collections_are_reduced_to_the_annotated_record():
             (MappingProxyType[str, Public], MappingProxyType({"a": user}), {"a": SHORT}),
         ]:
             assert await call_capability(returning(value, hint)) == plain, hint
-            assert "cannot be returned" in await call_typed(returning(value, hint))
+            typed = await call_typed(returning(value, hint))
+            assert [*map(dict, typed)] == plain if type(value) is deque else "cannot be returned" in typed
 
 
 async def test_tool_accepts_a_public_init_variable():
