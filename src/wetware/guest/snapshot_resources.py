@@ -9,12 +9,12 @@ Invariants:
    continue.
 2. `restore_resources` runs in the resumed process before anything else. It reopens in-memory files with the
    same descriptors, offsets and locks, pipes with their unread bytes, and listening sockets.
-3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
+3. Connections, and files and folders in granted directories, cannot be restored. Using one raises an error.
    Only a durable function's idle HTTP connections are opened again (`http_connections.py`).
 4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
    the next file that is opened.
 5. The files can be newer than the snapshot. One that has changed is lost, unless it is open for appending:
-   the old offset and buffers would overwrite its newer content.
+   the old offset and buffers would overwrite its newer content. So is one whose path names another by now.
 """
 
 from __future__ import annotations
@@ -70,6 +70,7 @@ class _File(NamedTuple):
     blocking: bool
     number: int  # the host's number for the open file, which duplicates share
     version: tuple[int, int]  # its modification time and its size
+    ranges: tuple[tuple[int, ...], ...]  # the kind, start and length of the process's record locks on it
 
 
 _files: Final[list[_File]] = []
@@ -119,7 +120,7 @@ def record_open_resources() -> Collection[str]:
             offset = 0 if stat.S_ISFIFO(state.st_mode) else os.lseek(descriptor, 0, os.SEEK_CUR)
             number = int(file_control.run_command(descriptor, "number"))
             details = state.st_ino, lock, blocking, number, (state.st_mtime_ns, state.st_size)
-            _files.append(_File(descriptor, f"/{path}", flags, offset, *details))
+            _files.append(_File(descriptor, f"/{path}", flags, offset, *details, _locked_ranges(descriptor)))
         elif is_socket and (listener := describe_listener(descriptor)) and listener.is_listening:
             _listeners[descriptor] = listener
         elif is_socket and KEEPS_HTTP_CONNECTIONS[0] and (idle := describe_idle_connection(descriptor)):
@@ -129,7 +130,26 @@ def record_open_resources() -> Collection[str]:
         elif not stat.S_ISDIR(state.st_mode):
             _lost[descriptor] = "a file in a granted directory" if object_ is None else str(object_.name)
             _lost_files.add(descriptor)
+        elif not _is_preopened(descriptor):
+            _lost[descriptor] = "a folder in a granted directory"
+            _lost_files.add(descriptor)
     return _lost.values()
+
+
+def _locked_ranges(descriptor: int) -> tuple[tuple[int, ...], ...]:
+    ranges: list[tuple[int, ...]] = []
+    with contextlib.suppress(OSError):  # a node of 0.4.0 lacks the command
+        while page := json.loads(file_control.run_command(descriptor, "ranges", len(ranges))):
+            ranges += map(tuple, page)
+    return tuple(ranges)
+
+
+def _is_preopened(descriptor: int) -> bool:
+    """Return whether a folder is one of libc's own, which a resumed process opens by itself."""
+    try:
+        return file_control.run_command(descriptor, "preopened") == "1"
+    except OSError:  # a node of 0.4.0 lacks the command
+        return True
 
 
 def _listen_again(descriptor: int, restored: dict[Listener, int]) -> bool:
@@ -153,6 +173,8 @@ def restore_resources(loop: GuestLoop | None) -> None:
     """
     RESUMPTIONS[0] += 1
     host.forget_inherited_handles()
+    if numbers := _former_descriptors():
+        descriptors.open_directories_apart_from(numbers)
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
     command_view.restore()
@@ -177,10 +199,14 @@ def restore_resources(loop: GuestLoop | None) -> None:
         for descriptor in spare - lost_files:
             os.close(descriptor)
         objects = gc.get_objects()
-        # If a newly granted directory has taken one of the numbers, closing a database could close that.
-        if lost_files and lost_files <= spare:
+        if lost_files:
             _close_lost_databases(objects, {file.inode for file in _files if file not in missing})
         _invalidate_lost_descriptors(_lost | {file.descriptor: file.path for file in missing}, objects, loop)
+
+
+def _former_descriptors() -> set[int]:
+    """Return the numbers that a resumed process must restore or reserve."""
+    return {*(file.descriptor for file in _files), *_lost_files, *_listeners, *_connections}
 
 
 def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
@@ -190,7 +216,8 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
         The reserved numbers, and the files that could not be reopened.
     """
     wanted = {file.descriptor: file for file in files}
-    last, descriptor = max((*wanted, *_lost_files, *_listeners, *_connections), default=0), 0
+    last = max(_former_descriptors(), default=0)
+    descriptor = 0
     spare: set[int] = set()
     reopened: dict[int, int] = {}  # a descriptor for each open file, by its former number in the host
     while descriptor < last:
@@ -206,7 +233,20 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
     for path in {file.path for file in files if file.path.startswith(_UNLINKED_FILE_PREFIX)}:
         with contextlib.suppress(OSError):
             os.unlink(path)  # noqa: PTH108 - avoids importing pathlib
+    for file in files:  # only now, because closing any descriptor of a file releases its record locks
+        if file.descriptor not in wanted:
+            _lock_again(file)
     return spare, list(wanted.values())
+
+
+def _lock_again(file: _File) -> None:
+    """Take the record locks for which a descriptor has the access. Another descriptor takes the others."""
+    for each in file.ranges:
+        try:
+            file_control.run_command(file.descriptor, "lock", *each)
+        except OSError as error:
+            if error.errno != errno.EBADF:  # continuing without the lock could destroy a database
+                raise
 
 
 def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
@@ -215,8 +255,9 @@ def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
             host.duplicate_descriptor(duplicate_of)
             return True
         state = os.stat(file.path)  # noqa: PTH116 - avoids importing pathlib
-        has_changed = stat.S_ISREG(state.st_mode) and (state.st_mtime_ns, state.st_size) != file.version
-        if has_changed and not file.flags & os.O_APPEND:
+        may_change = not stat.S_ISREG(state.st_mode) or file.flags & os.O_APPEND
+        is_unchanged = (state.st_mtime_ns, state.st_size) == file.version
+        if not (is_unchanged or (may_change and state.st_ino == file.inode)):
             return False
         descriptor = os.open(file.path, file.flags)
     except OSError:

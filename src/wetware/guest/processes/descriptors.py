@@ -25,7 +25,7 @@ from wetware.guest.runner import output
 from wetware.guest.runner.file_control import open_descriptor_by_command, run_command
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
 __all__ = [
     "descriptor_upper_bound",
@@ -36,6 +36,7 @@ __all__ = [
     "inherit",
     "inheritable_descriptors",
     "is_standard_stream",
+    "open_directories_apart_from",
     "pass_to_child",
     "reset_standard_streams",
     "set_inheritable",
@@ -143,6 +144,21 @@ def _duplicate_to_free_numbers(descriptor: int, wanted: set[int]) -> None:
             taken.add(host.duplicate_descriptor(descriptor))
     finally:
         for number in sorted(taken - wanted, reverse=True):  # libc reuses the number that was closed last
+            os.close(number)
+
+
+def open_directories_apart_from(numbers: Collection[int]) -> None:
+    """Make the libc of a resumed process open its directories without taking any of these numbers.
+
+    It takes the lowest ones, and needs more of them if the process has got further granted directories.
+    """
+    os.stat("/")  # noqa: PTH116 - libc opens its directories on first use
+    if any(map(_is_directory, numbers)):
+        host.forget_inherited_handles()
+        taken = range(3, max(numbers) + 1)
+        _duplicate_to_free_numbers(2, set(taken))
+        os.stat("/")  # noqa: PTH116 - as above
+        for number in reversed(taken):  # libc reuses the number that was closed last
             os.close(number)
 
 

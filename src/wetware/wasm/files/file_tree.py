@@ -234,8 +234,9 @@ class FileTree(TreeLocks):
         if (journal := self._storage.journal) is None:
             journal = self._storage.journal = TreeJournal(self._tops())
             journal.add_all()
-        for entry in self._unused_folders():
-            journal.hide(*entry)
+        for folder, name, nodes in self._unused_folders():
+            is_open = any(each.users for each in nodes)  # a resumed process knows it by its inode
+            journal.hide(folder, name, () if is_open else nodes)
         yield from journal.take()
         if snapshot:
             yield from journal.open_files(dict.fromkeys(each.node for each in self._open.values()))

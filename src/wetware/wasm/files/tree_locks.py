@@ -17,6 +17,7 @@ _MAX_RANGES: Final = 4096
 """The maximum number of locked ranges in one file. Each call scans them all."""
 _RANGE_BYTES: Final = 192
 _UNBOUNDED: Final = 1 << 64
+_MAX_FILE_BYTES: Final = 1 << 63
 
 
 class _Range(NamedTuple):
@@ -76,6 +77,15 @@ class TreeLocks:
             if overlaps and each.user is not opened.user and WRITE_LOCK in (kind, each.kind):
                 return each.kind
         return UNLOCKED
+
+    def own_ranges(self, descriptor: int) -> list[tuple[int, int, int]]:
+        """Return the kind, start and length of each range that an open file's process has locked in it."""
+        opened = self._open[descriptor]
+        return [
+            (each.kind, each.start, 0 if each.end == _UNBOUNDED else each.end - each.start)
+            for each in self._ranges.get(opened.node, ())
+            if each.user is opened.user and each.start < _MAX_FILE_BYTES
+        ]
 
     def _unlock_ranges(self, closed: OpenFile) -> None:
         if ranges := self._ranges.get(closed.node):

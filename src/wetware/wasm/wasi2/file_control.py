@@ -53,6 +53,8 @@ OWNED_FLAG: Final = 1 << 16
 _HEX_NUMBER_PATTERN: Final = re.compile("[0-9a-f]{1,16}")
 _MAX_OFFSET: Final = (1 << 63) - 1
 _SUCCESS_REPLY: Final = "ok"
+_RANGES_PER_REPLY: Final = 64
+"""As many locked ranges as always fit into the buffer of a guest's `readlink`."""
 _REQUIRED_ACCESS_BY_LOCK: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
 
 
@@ -133,6 +135,11 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             return str(int(isinstance(files, FileTree) and files.is_data_only(number)))
         case ["describe"]:
             return _encode_reopen_state(at)
+        case ["ranges", skipped] if isinstance(files, FileTree):
+            first = _parse_hex_number(skipped, _MAX_OFFSET)
+            return json.dumps(files.own_ranges(number)[first : first + _RANGES_PER_REPLY])
+        case ["preopened"]:
+            return str(int(at.is_root))
         case ["zone", moment, *zone]:
             seconds = int.from_bytes(_parse_hex_number(moment, (1 << 64) - 1).to_bytes(8), signed=True)
             return "{} {:d} {}".format(*local_time(" ".join(zone), seconds))
