@@ -60,8 +60,6 @@ from wetware.services.outbound.grants import guest_network_for
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.waiting import deadline_excluding_approval_waits
-from wetware.wasm.files.host_locks import HOST_LOCKS
-from wetware.wasm.files.nested_grants import warn_of_nested_grants
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME, NodeMemory, default_node_memory_limit
@@ -218,11 +216,7 @@ class Executor:
                 cid = str(process.cid)
                 words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
                 wasi = WasiSetup(words, plan.get("env"), dirs)
-                if len(dirs) > 1 and not program.is_component:
-                    warn_of_nested_grants(process.name, wasi.directories)
             fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]), wasi)
-            if wasi is not None and dirs and not program.is_component and isinstance(fiber, Fiber):
-                HOST_LOCKS.warn_of_locked_files(process.name, wasi.directories)
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
             if capabilities:  # each process has its own names and sockets

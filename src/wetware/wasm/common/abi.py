@@ -39,7 +39,6 @@ EPIPE: Final = 64
 EROFS: Final = 69
 ESPIPE: Final = 70
 EXDEV: Final = 75
-ERRNO_LISTING_MISSING: Final = 79  # not in WASI: asks the router to read the directory again
 
 # filetype
 FILETYPE_UNKNOWN: Final = 0
@@ -51,7 +50,9 @@ FILETYPE_SYMBOLIC_LINK: Final = 7
 
 # fdflags
 FDFLAGS_APPEND: Final = 1
+FDFLAGS_DSYNC: Final = 2
 FDFLAGS_NONBLOCK: Final = 4
+FDFLAGS_SYNC: Final = 16
 
 # rights
 RIGHT_FD_READ: Final = 1 << 1

@@ -247,20 +247,25 @@ class FileStore:
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
+        file = self._file_to_change(descriptor)
         try:
-            return os.pwrite(
-                self._file_to_change(descriptor).descriptor, content[:MAX_TRANSFER_BYTES], offset
-            )
+            count = os.pwrite(file.descriptor, content[:MAX_TRANSFER_BYTES], offset)
+            if file.syncs_writes:
+                os.fsync(file.descriptor)
         except (OSError, OverflowError) as error:
             raise file_error(error) from None
+        return count
 
     def append(self, descriptor: int, content: bytes) -> int:
         """Like `write`, but at the file's end, even with concurrent writers."""
-        part = content[:MAX_TRANSFER_BYTES]
+        file = self._file_to_change(descriptor)
         try:
-            return append_to_file(self._file_to_change(descriptor).descriptor, part)
+            count = append_to_file(file.descriptor, content[:MAX_TRANSFER_BYTES])
+            if file.syncs_writes:
+                os.fsync(file.descriptor)
         except OSError as error:
             raise file_error(error) from None
+        return count
 
     def set_size(self, descriptor: int, size: int) -> None:
         if not self._file(descriptor).writes:
@@ -271,6 +276,10 @@ class FileStore:
     def sync(self, descriptor: int, *, data_only: bool) -> None:
         with as_file_error():
             (os.fdatasync if data_only else os.fsync)(self._file(descriptor).descriptor)
+
+    def sync_writes(self, descriptor: int) -> None:
+        """Make each write to an open file wait for the disk, as `O_SYNC` does."""
+        self._file(descriptor).syncs_writes = True
 
     # --- times
     def set_times(self, descriptor: int, accessed: int, modified: int, flags: int) -> None:
@@ -468,7 +477,8 @@ class FileStore:
         while self._files:
             file = self._files.popitem()[1]
             self._locks.unlock(file)
-            self._host.close(file)
+            with contextlib.suppress(FileError):  # as on Linux, an exit reports no such error
+                self._host.close(file)
         self._host.release()
 
 

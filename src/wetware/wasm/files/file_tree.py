@@ -492,6 +492,9 @@ class FileTree(TreeLocks):
     def sync(self, descriptor: int, *, data_only: bool) -> None:
         """Do nothing: there is no disk."""
 
+    def sync_writes(self, descriptor: int) -> None:
+        """Do nothing: there is no disk."""
+
     def set_times(self, descriptor: int, accessed: int, modified: int, flags: int) -> None:
         self._set_times(self._open[descriptor].node, accessed, modified, flags)
 

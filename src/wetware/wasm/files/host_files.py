@@ -57,6 +57,7 @@ class HostFile:
         created: Whether opening it created the file.
         is_borrowed: See invariant 3.
         is_changed: Whether its content was changed through this descriptor.
+        syncs_writes: Whether each write waits for the disk. A borrowed descriptor could not have `O_SYNC`.
         user: The process that opened it.
         flocked: Whether it may hold a lock on the whole file.
         ranges: The most recent kind of lock on each byte range (start, length), in the order of the locking
@@ -73,6 +74,7 @@ class HostFile:
     created: bool = False
     is_borrowed: bool = False
     is_changed: bool = False
+    syncs_writes: bool = False
     user: FileUser | None = None
     flocked: bool = False
     ranges: dict[tuple[int, int], int] = field(default_factory=dict)
@@ -213,15 +215,19 @@ class HostFiles:
         return file
 
     def close(self, file: HostFile) -> None:
-        """Close a file, or keep it open while that could release a lock of the embedding program."""
+        """Close a file, or keep it open while that could release a lock of the embedding program.
+
+        Raises `FileError` if the file system reports a failed write only now. The file is closed even then.
+        """
         if file.is_borrowed:
             self._borrowed.remove(file.number)
         if not (stat.S_ISREG(file.mode) and HOST_LOCKS.may_be_locked(file.descriptor, file.size)):
             self.free += 1
-            try:  # noqa: SIM105 - `suppress` would double the time
+            try:
                 os.close(file.descriptor)
-            except OSError:
-                pass
+            except OSError as error:
+                if file.writes:
+                    raise file_error(error) from None
         elif self._close_guarded(file, at_risk=False):
             pass
         elif file.is_borrowed:

@@ -16,13 +16,9 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import logging
 import os
 import re
-import sys
 import threading
-import time
-from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -40,14 +36,10 @@ from wetware.wasm.files.lock_directories import SQLITE_LOCK_BYTES, SQLITE_MAGIC
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from wetware.wasm.runtime.wasi_setup import OpenDirectory
-
 __all__ = ["HOST_LOCKS", "HostLocks", "is_locked", "reopen"]
 
-_log: Final = logging.getLogger(__name__)
 _MIN_PAGE_BYTES: Final = 512
 _POSIX_LOCK: Final = re.compile(rb"^lock:\s+\d+: POSIX ", re.MULTILINE)
-_MANY_DESCRIPTORS: Final = 500
 
 
 def _all_descriptors() -> list[int]:
@@ -127,8 +119,6 @@ class HostLocks:
         self.can_exist = True
         self._guards: dict[int, int] = {}  # by `file_number`; each is closed together with its file
         self._lock = threading.RLock()
-        self._search_at = 0.0
-        self._searched: tuple[str, ...] | None = None  # the folders that wait until then; None for all
         os.register_at_fork(
             before=self._lock.acquire, after_in_parent=self._lock.release, after_in_child=self._drop_guards
         )
@@ -178,38 +168,6 @@ class HostLocks:
                 if number in self._guards:
                     guards[number] = self._guards[number]
         return guards
-
-    def warn_of_locked_files(self, program: str, directories: Sequence[OpenDirectory]) -> None:
-        """Warn of the locks that a core module could release, because it calls the engine directly."""
-        folders = tuple(f"{_path_of(each.descriptor).rstrip('/')}/" for each in directories)
-        # A search takes longer than a spawn, and grows with the number of descriptors.
-        if (now := time.monotonic()) < self._search_at and self._searched in (folders, None):
-            return
-        descriptors = _all_descriptors()
-        self._search_at = now + len(descriptors) / _MANY_DESCRIPTORS
-        self._searched = None if len(descriptors) > _MANY_DESCRIPTORS else folders
-        for each in descriptors:
-            if (path := _path_of(each)).startswith(folders) and (
-                _has_lock(each) or ("sqlite3" in sys.modules and _is_database(each))
-            ):
-                _warn_once(program, path)
-
-
-def _path_of(descriptor: int) -> str:
-    try:
-        return os.readlink(f"/proc/self/fd/{descriptor}")  # noqa: PTH115 - paths would triple the time
-    except OSError:
-        return ""
-
-
-@lru_cache(maxsize=64)
-def _warn_once(program: str, path: str) -> None:
-    _log.warning(
-        "if %r opens %r, this program loses its POSIX locks on that file, such as those of an SQLite "
-        'transaction: run a WASI 0.1 module with isolation="process", or as a sandbox\'s command',
-        program,
-        path,
-    )
 
 
 HOST_LOCKS: Final = HostLocks()

@@ -22,14 +22,13 @@ from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError, as_file_error, file_error
 from wetware.wasm.files.kernel_stat import VISIBLE_MODE_BITS
 from wetware.wasm.runtime.deferred_warnings import defer_warning, withdraw_warning
-from wetware.wasm.system.file_threads import FILE_THREADS
 
 if TYPE_CHECKING:
     from collections.abc import Container
 
     from wetware.wasm.files.host_files import HostFile
 
-__all__ = ["HostModes", "clear_set_id_bits"]
+__all__ = ["MAY_HAVE_FSETID", "HostModes", "clear_set_id_bits"]
 
 _SET_ID_BITS: Final = stat.S_ISUID | stat.S_ISGID
 _SHARED_WRITE_BITS: Final = stat.S_IWGRP | stat.S_IWOTH
@@ -37,6 +36,8 @@ _MAX_WITHHELD_MODES: Final = 32
 _ACL_ENTRY: Final = struct.Struct("<HHI")  # tag, permissions, id
 _ACL_MASKED_TAGS: Final = (2, 4, 8)  # a named user, the file's group, a named group
 _IS_ROOT: Final = os.geteuid() == 0
+MAY_HAVE_FSETID: Final = [_IS_ROOT]
+"""Whether this operating-system process may have `CAP_FSETID`. A worker drops it."""
 
 
 def _access_list(descriptor: int) -> list[tuple[int, ...]]:
@@ -53,7 +54,7 @@ def _access_list(descriptor: int) -> list[tuple[int, ...]]:
 def clear_set_id_bits(file: HostFile) -> None:
     """Clear the setuid and setgid bits of a file whose content changes. Raises `FileError`."""
     # Linux does so too, except with CAP_FSETID. Then the bits could have been set since the last change.
-    if file.is_changed and not FILE_THREADS.may_have_fsetid:
+    if file.is_changed and not MAY_HAVE_FSETID[0]:
         return
     try:
         mode = os.fstat(file.descriptor).st_mode

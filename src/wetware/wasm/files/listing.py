@@ -1,7 +1,7 @@
 """Directory listings: each directory is read completely once, and its entries are served from memory.
 
-Wasmtime rereads a directory from the start for every chunk that a guest requests. Listing would therefore
-take quadratic time, and a guest that deletes the files it has seen would skip as many others.
+If a directory were read from its start for every chunk that a guest requests, listing would take quadratic
+time, and a guest that deletes the files it has seen would skip as many others.
 
 Invariants:
 
@@ -112,8 +112,6 @@ class Listings:
         """Keep a listing that has just been read. Raises `EndOfProcess` if it exceeds the memory limit."""
         self.forget(descriptor)
         size = listing.size + _LISTING_OBJECT_BYTES
-        # The pages into which the router has read it stay in use.
-        self._memory.require(Listings, listing.size, "directory listings")
         while self._open and (
             sum(kept.size for kept in self._open.values()) + listing.size > MAX_CACHED_BYTES
             or not self._memory.hold(descriptor, size)

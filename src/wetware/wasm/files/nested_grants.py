@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import logging
 import os
 import stat
 from functools import cached_property
@@ -26,9 +25,8 @@ if TYPE_CHECKING:
 
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["NestedGrants", "warn_of_nested_grants"]
+__all__ = ["NestedGrants"]
 
-_log: Final = logging.getLogger(__name__)
 _MAX_DEPTH: Final = 2048
 """The most parents that one check visits. With renames, a guest can build a tree of any depth."""
 _Identity: TypeAlias = tuple[int, int]
@@ -137,14 +135,3 @@ class NestedGrants:
                         if (found := os.lstat(name, dir_fd=folder)).st_nlink > 1:
                             files.add(_identity(found))
         return files
-
-
-def warn_of_nested_grants(program: str, directories: Sequence[OpenDirectory]) -> None:
-    """Warn of the grants that cannot be enforced for a core module, which calls the engine directly."""
-    for grant in NestedGrants(directories).protected.values():
-        _log.warning(
-            "%r can change the read-only directory %r, because it is inside a writable one, and the program "
-            "is a WASI 0.1 module; grant directories that do not overlap, or run it as a sandbox's command",
-            program,
-            grant.guest,
-        )

@@ -27,11 +27,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
 from wetware.wasm.files.host_locks import HOST_LOCKS
+from wetware.wasm.files.host_modes import MAY_HAVE_FSETID
 from wetware.wasm.isolation.descriptors import revoke_descriptors
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
 from wetware.wasm.system.file_rules import landlock_version, restrict_files
-from wetware.wasm.system.file_threads import FILE_THREADS
 from wetware.wasm.system.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 from wetware.wasm.system.system_calls import (
     MACHINE,
@@ -149,7 +149,7 @@ def _step(action: str) -> Iterator[None]:
 
 def _drop_capabilities(*, files: bool, writable: bool) -> None:
     """Keep only the Linux capabilities with which root uses granted directories of other users."""
-    FILE_THREADS.may_have_fsetid = False  # seccomp will forbid asking
+    MAY_HAVE_FSETID[0] = False
     if not any(sets := read_capabilities()):  # a service's own filter may forbid `capset`
         return
     held, kept = sets[0], 0

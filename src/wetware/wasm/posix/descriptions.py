@@ -64,11 +64,13 @@ class Description:
         path: The absolute path at which it was opened, or "".
         node: Its node, if it is in memory.
         is_plain: Whether it is a folder for which `Mounts.is_plain_folder` holds; None until that is needed.
+        syncs_writes: Whether each write waits for the disk.
+        close_errno: The error with which its last reference was dropped, such as that of a delayed write, or 0.
     """
 
     __slots__ = (
         *("_cursor", "_files", "_number", "_references", "append", "blocking", "descriptor", "filetype"),
-        *("is_plain", "node", "path", "reads", "writes"),
+        *("close_errno", "is_plain", "node", "path", "reads", "syncs_writes", "writes"),
     )
 
     def __init__(self, descriptor: Descriptor, path: str = "") -> None:
@@ -78,6 +80,8 @@ class Description:
         self._references = 1
         self.reads, self.writes = "read" in descriptor.flags, "write" in descriptor.flags
         self.append, self.blocking = False, descriptor.blocking
+        self.syncs_writes = False
+        self.close_errno = 0
         self.node = None
         self.is_plain: bool | None = None
         if isinstance(files, FileTree):
@@ -90,8 +94,10 @@ class Description:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_error: object) -> None:
+    def __exit__(self, failure: type[BaseException] | None, *_details: object) -> None:
         self.release()
+        if self.close_errno and failure is None:
+            raise FileError(self.close_errno)
 
     def retain(self) -> Self:
         """Add a reference."""
@@ -107,10 +113,10 @@ class Description:
 
     def _released(self, *, last: bool) -> None:
         if last:
-            try:  # noqa: SIM105 - `suppress` is slower
+            try:
                 self.descriptor.drop()
-            except FileError:  # the process's other files must still be closed
-                pass
+            except FileError as error:  # the process's other files must still be closed
+                self.close_errno = error.number
 
     # --- content
     def _check_access(self, *, allowed: bool) -> None:
@@ -239,6 +245,12 @@ class Description:
     def sync(self) -> None:
         with self._files.lock:
             self._files.sync(self._number, data_only=False)
+
+    def sync_writes(self) -> None:
+        """Apply `O_SYNC`."""
+        with self._files.lock:
+            self._files.sync_writes(self._number)
+        self.syncs_writes = True
 
     def set_times(self, accessed: int, modified: int, flags: int) -> None:
         with self._files.lock:

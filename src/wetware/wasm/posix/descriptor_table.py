@@ -68,13 +68,15 @@ class DescriptorTable:
                 self.close(number)
             self._table[number] = description, cloexec
 
-    def close(self, number: int) -> None:
+    def close(self, number: int) -> int:
+        """Close a descriptor, and return `Description.close_errno`."""
         with self.sandbox.lock:
             if (entry := self._table.pop(number, None)) is None:
                 raise FileError(abi.EBADF)
             entry[0].release()
             if entry[0].node is not None:
                 self.sandbox.charge_open_files()
+            return entry[0].close_errno
 
     def dup(self, number: int, minimum: int = 0, *, cloexec: bool = False) -> int:
         with self.sandbox.lock:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import stat
 from itertools import accumulate
-from typing import TYPE_CHECKING, Final, TypedDict, Unpack
+from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import (
@@ -35,6 +35,7 @@ from wetware.wasm.posix.tool_settings import normalized
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.wasm.posix.calls.invocation import OpenOptions
     from wetware.wasm.posix.sandbox_files import SandboxFiles
     from wetware.wasm.streams.waker import Waker
 
@@ -43,16 +44,6 @@ __all__ = ["CREATE", "DIRECTORY", "EXCLUSIVE", "MAX_DESCRIPTORS", "TRUNCATE", "P
 _FILE_MODE: Final = 0o666
 _FOLDER_MODE: Final = 0o777
 _MODE_BITS: Final = 0o7777
-
-
-class _OpenOptions(TypedDict, total=False):
-    at: int | None
-    read: bool
-    write: bool
-    append: bool
-    blocking: bool
-    follow: bool
-    mode: int
 
 
 class ProcessFiles(DescriptorTable):
@@ -184,7 +175,7 @@ class ProcessFiles(DescriptorTable):
             return new
 
     def open_descriptor(
-        self, waker: Waker, path: str, oflags: int = 0, **options: Unpack[_OpenOptions]
+        self, waker: Waker, path: str, oflags: int = 0, **options: Unpack[OpenOptions]
     ) -> int | None:
         """Open a file as a new descriptor.
 

@@ -102,7 +102,7 @@ class Caller(Waker, Protocol):
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
         posix: Its place in a sandbox with subprocesses; None until it needs one (`posix/sandbox.py`).
         subprocess_ns: The CPU time of its subprocesses, in nanoseconds.
-        keep: State that the program stores for this process, such as its router.
+        keep: State that the program stores for this process, such as its open files.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
         over: The exit reason that ends the process after this slice, whatever else has happened in it.

@@ -30,10 +30,8 @@ from wetware.wasm.runtime.fiber_streams import FiberStreams
 from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 from wetware.wasm.runtime.slices import BLOCKED, ENDED, SLICE_EXPIRED
 from wetware.wasm.runtime.threads import Threads
-from wetware.wasm.system.file_threads import FILE_THREADS
 from wetware.wasm.unsafe.memory import MemoryFaultError, Region
 from wetware.wasm.unsafe.store import Store
-from wetware.wasm.wasi.descriptor_router import ROUTED_FUNCTIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -180,7 +178,7 @@ class Fiber(FiberStreams):
         self.woken = False
         self.short_slices = 0  # consecutive short slices
         self.ns_per_response = 0  # CPU time per host response, in the last slice
-        self.host_ns = 0  # this slice's CPU time in host callbacks, minus its time on `FILE_THREADS`
+        self.host_ns = 0  # this slice's CPU time in host callbacks
         self.called_from_runner = False  # the last event loop callback came from a runner
         self.moving_to_loop = False  # waiting for the event loop's thread to take it over
         self.yield_now = False
@@ -256,7 +254,7 @@ class Fiber(FiberStreams):
     @property
     def memory_map_count(self) -> int:
         """The number of memory maps that are charged to the process."""
-        return self.program.memory_map_count_of(self)
+        return self.program.maps
 
     def cpu_now_ns(self) -> int:
         """Return the CPU time used until now, including the slice in progress. Thread-safe."""
@@ -362,10 +360,7 @@ class Fiber(FiberStreams):
         program = self.program
         budget = program.budget(self.limits.memory)
         self.max_memory = budget.memory_bytes
-        table_cap = budget.table_elements
-        if program.uses_descriptor_router(self):
-            table_cap = max(table_cap, len(ROUTED_FUNCTIONS))  # its trampolines have a table of their own
-        store = self.new_store(table_cap)
+        store = self.new_store(budget.table_elements)
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
         program.begin_instance(self, store)
@@ -378,8 +373,6 @@ class Fiber(FiberStreams):
         thread = get_ident()
         self._slice_start = time.pthread_getcpuclockid(thread), begun
         CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
-        if calls_engine := self.program.uses_descriptor_router(self):
-            FILE_THREADS.enter()
         try:
             store = self.store
             if store is None:
@@ -432,8 +425,6 @@ class Fiber(FiberStreams):
             self.reason = end.reason
             return ENDED
         finally:
-            if calls_engine:
-                self.host_ns -= FILE_THREADS.leave()
             if self.gathered is not None:
                 self.gathered.forward_buffered_bytes()
             if self.refused_memory:  # the process may have exited, or may never call the host again

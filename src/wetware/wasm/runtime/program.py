@@ -288,16 +288,8 @@ class Program:
         """Return a function that delivers a signal to a running process, or None if that is unsupported."""
         return None
 
-    def memory_map_count_of(self, _fiber: Guest) -> int:
-        """Return the maximum number of memory maps that a process needs."""
-        return self.maps
-
-    def uses_descriptor_router(self, _fiber: Guest) -> bool:
-        """Return whether a process's file calls go through a router (`wasi/descriptor_router.py`)."""
-        return False
-
     def precompile_helpers(self, fiber: Guest) -> None:
-        """Compile the helper modules that a process needs now, so that starting it compiles nothing."""
+        """Create the callbacks that a process needs now, so that starting it needs no new executable memory."""
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         """Set up a process's new store, and start the first instantiation. Raises `LocalError`."""

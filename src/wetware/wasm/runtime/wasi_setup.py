@@ -1,4 +1,4 @@
-"""Passes a process's arguments, environment and granted directories to wasmtime's WASI."""
+"""A process's arguments and environment, which wasmtime's WASI gets, and its granted directories."""
 
 from __future__ import annotations
 
@@ -233,23 +233,9 @@ class WasiSetup:
         """The names and values of the environment variables."""
         return [(name.decode(), value.decode()) for name, value in self._env]
 
-    def apply(self, store: Store, *, reserved: int = 0) -> None:
-        """Set a store's WASI state. Raises `LocalError` if a directory cannot be opened.
-
-        Args:
-            store: The store.
-            reserved: The number of descriptors, starting at 3, that belong to host streams. Wasmtime also
-                assigns descriptors to directories starting at 3, so the first directory is opened that many
-                extra times. If a call with a reserved descriptor reaches wasmtime, it then accesses only a
-                directory that the guest was granted anyway.
-        """
-        opened = (*self.directories[:1] * reserved, *self.directories)
-        paths = [(each.alias.encode(), each.guest.encode(), each.writable) for each in opened]
-        if (failed := store.set_wasi(self._argv, self._env, paths)) is not None:
-            raise LocalError(
-                f"the directory granted as {opened[failed].guest} cannot be opened; check its permissions, "
-                "`ulimit -n`, and that /proc is mounted"
-            )
+    def apply(self, store: Store) -> None:
+        """Give a store the arguments and the environment."""
+        store.set_wasi(self._argv, self._env)
 
 
 def _check_wasi_text(value: str, what: str) -> bytes:

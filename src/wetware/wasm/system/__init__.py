@@ -4,6 +4,5 @@
 installation (`helper_main.py`). `installation.py` detects that the installation has been replaced.
 
 `system_calls.py` is the seccomp filter, `file_rules.py` has the Landlock rules, and `linux_capabilities.py`
-drops capabilities. `file_threads.py` accounts for wasmtime's threads for file calls. `engine_library.py`
-chooses wasmtime's C library.
+drops capabilities. `engine_library.py` chooses wasmtime's C library.
 """

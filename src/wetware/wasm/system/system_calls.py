@@ -5,9 +5,9 @@ Invariants:
 1. Unlisted calls fail with EPERM, which the engine handles like any other error.
 2. No more memory can become executable, so an attacker in a worker is limited to the loaded code. The
    exception is a worker with `loads_code`, whose sandbox may install native modules.
-3. No process can be created. Only guests with directories can create threads, which wasmtime uses for files.
-4. Only such guests can open files, and Landlock decides which (`file_rules.py`). Changing metadata, which
-   Landlock does not cover, needs a writable directory.
+3. No process or thread can be created.
+4. Only guests with directories can open files, and Landlock decides which (`file_rules.py`). Changing
+   metadata, which Landlock does not cover, needs a writable directory.
 5. New mappings are private, so the node's measurement includes their pages (`Worker.measure`).
 6. The only `ioctl` is `PAGEMAP_SCAN`, on the descriptor of a reused worker's own page map.
 
@@ -102,16 +102,10 @@ _FILE_SYSCALLS: Final = {
     "preadv": (295, 69),
     "pwritev": (296, 70),
     "preadv2": (327, 286),
-    "pwritev2": (328, 287),  # wasmtime uses it to append
+    "pwritev2": (328, 287),  # for appending
     "flock": (73, 32),
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
-    # For wasmtime's file threads.
-    "epoll_create1": (291, 20),
-    "epoll_ctl": (233, 21),
-    "epoll_wait": (232, None),
-    "epoll_pwait": (281, 22),
-    "eventfd2": (290, 19),
 }
 _WRITING_SYSCALLS: Final = {
     "ftruncate": (77, 46),
@@ -267,7 +261,6 @@ def _common_rules(column: int, files: bool, writable: bool, loads_code: bool) ->
     allowed = list(_BASE_SYSCALLS.values())
     if files:
         allowed += _FILE_SYSCALLS.values()
-        checked[_CLONE_SYSCALL] = _only_threads()
     if writable:
         allowed += _WRITING_SYSCALLS.values()
         checked[_FCHMOD_SYSCALL] = [*_refuse_bits(1, stat.S_ISUID), _ALLOW]

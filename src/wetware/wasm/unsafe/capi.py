@@ -140,9 +140,6 @@ linker_clone = _bind_holding_gil("wasmtime_linker_clone", _ptr, _ptr)
 linker_delete = _bind_holding_gil("wasmtime_linker_delete", None, _ptr)
 linker_allow_shadowing = _bind_holding_gil("wasmtime_linker_allow_shadowing", None, _ptr, ctypes.c_bool)
 linker_define_wasi = _bind_holding_gil("wasmtime_linker_define_wasi", _ptr, _ptr)
-linker_define = _bind_holding_gil(
-    "wasmtime_linker_define", _ptr, _ptr, _ptr, ctypes.c_char_p, _ptr, ctypes.c_char_p, _ptr, _ptr
-)
 linker_define_async_func = _bind_holding_gil(
     "wasmtime_linker_define_async_func",
     _ptr,
@@ -181,12 +178,8 @@ context_set_wasi = _bind_holding_gil("wasmtime_context_set_wasi", _ptr, _ptr, _p
 
 # --- wasmtime's own WASI ---
 wasi_config_new = _bind_holding_gil("wasi_config_new", _ptr)
-wasi_config_delete = _bind_holding_gil("wasi_config_delete", None, _ptr)
 wasi_config_set_argv = _bind_holding_gil("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _strings)
 wasi_config_set_env = _bind_holding_gil("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _strings, _strings)
-wasi_config_preopen_dir = _bind_releasing_gil(  # may block on an unresponsive mount
-    "wasi_config_preopen_dir", ctypes.c_bool, _ptr, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_bool
-)
 
 # --- calls ---
 func_call_async = _bind_holding_gil(
@@ -199,7 +192,6 @@ caller_export_get = _bind_holding_gil(
 )
 memory_data = _bind_holding_gil("wasmtime_memory_data", _ptr, _ptr, _ptr)
 memory_grow = _bind_holding_gil("wasmtime_memory_grow", _ptr, _ptr, _ptr, ctypes.c_uint64, _ptr)
-global_get = _bind_holding_gil("wasmtime_global_get", None, _ptr, _ptr, _ptr)
 
 # --- the types of components ---
 component_type = _bind_holding_gil("wasmtime_component_type", _ptr, _ptr)
@@ -368,7 +360,7 @@ COMPONENT_VAL_SIZE: Final = 32
 COMPONENT_VALTYPE_SIZE: Final = 16
 COMPONENT_ITEM_SIZE: Final = 24
 KIND_I32, KIND_I64 = 0, 1
-EXTERN_FUNC, EXTERN_GLOBAL, EXTERN_MEMORY = 0, 1, 3
+EXTERN_FUNC, EXTERN_MEMORY = 0, 3
 COMPONENT_ITEM_INSTANCE, COMPONENT_ITEM_FUNC, COMPONENT_ITEM_RESOURCE = 1, 3, 4
 _COMPOUND_KINDS: Final = ("string", "list", "record", "tuple", "variant", "enum", "option", "result", "flags")
 COMPONENT_VALUE_KINDS: Final = (

@@ -140,11 +140,6 @@ class Store:
         """The slot for the guest's own instance."""
         return Instance(self, self._block[_INSTANCE:], self._address + _INSTANCE)
 
-    def new_instance(self) -> Instance:
-        """Return a slot for another instance."""
-        slot = Buffer(capi.INSTANCE_SIZE)
-        return Instance(self, slot._view, slot.address)
-
     def renew_time_slice(self) -> None:
         """Let the suspended call run until the next epoch, however many have passed."""
         capi.context_set_epoch_deadline(self.context, 1)  # SAFETY: it only stores a number
@@ -153,12 +148,8 @@ class Store:
         self,
         arguments: Sequence[bytes] = (),
         environment: Sequence[tuple[bytes, bytes]] = (),
-        directories: Sequence[tuple[bytes, bytes, bool]] = (),
-    ) -> int | None:
-        """Create wasmtime's WASI state. Return the index of a directory that cannot be opened, if any.
-
-        Each directory is given as (host path, guest path, writable).
-        """
+    ) -> None:
+        """Create wasmtime's WASI state, which has no directories."""
         context, config = self.context, capi.wasi_config_new()
         # SAFETY: Each array has as many strings as its count says, and wasmtime copies them.
         if arguments:
@@ -166,13 +157,8 @@ class Store:
         if environment:
             names, values = map(capi.string_array, zip(*environment, strict=True))
             capi.wasi_config_set_env(config, len(environment), names, values)
-        for index, directory in enumerate(directories):
-            if not capi.wasi_config_preopen_dir(config, *directory):
-                capi.wasi_config_delete(config)
-                return index
         capi.raise_if_error(capi.context_set_wasi(context, config))  # SAFETY: it takes `config`
         self._has_wasi = True
-        return None
 
     def _scratch_words(self) -> tuple[int, int]:
         return capi.VECTOR.unpack_from(self._block, _VALUE)
@@ -313,15 +299,6 @@ class Instance:
             return Region()
         return store._memory_of_extern()
 
-    def counter(self, name: bytes) -> int:
-        """Return the value of an exported i32 global that the host has defined, or 0 if there is none."""
-        store, extern = self.store, self._find(name, capi.EXTERN_GLOBAL)
-        if not extern:
-            return 0
-        # SAFETY: The export is a global, and `_VALUE` has room for a `wasmtime_val_t`.
-        capi.global_get(store.context, extern + capi.PAYLOAD_OFFSET, store._scratch)
-        return store._scratch_words()[1] & 0xFFFF_FFFF
-
 
 class CoreCallback:
     """The native side of a host function for core modules.
@@ -394,13 +371,6 @@ class Linker:
             self._handle, module, len(module), name, len(name), kind, function.address, 0, 0
         )
         capi.functype_delete(kind)
-        capi.raise_if_error(error)
-
-    def define_export(self, module: bytes, name: bytes, instance: Instance) -> None:
-        """Offer an instance's export to later instances in the same store."""
-        extern, context = instance._require(name, None), instance.store.context
-        # SAFETY: The extern belongs to this context.
-        error = capi.linker_define(self._handle, context, module, len(module), name, len(name), extern)
         capi.raise_if_error(error)
 
     def begin_instance(self, module: Module, slot: Instance) -> None:

@@ -5,8 +5,8 @@ Invariants:
 1. Each function is an attempt: it returns an errno, or None after arranging for the fiber to be woken, in
    which case it is retried.
 2. The descriptors here are the standard streams and the channel to the host. A process without a granted
-   directory has no others, so any other descriptor gives EBADF. A process with directories reaches wasmtime's
-   functions through the router, and these functions only for streams.
+   directory has no others, so any other descriptor gives EBADF. A process with directories reaches these
+   functions only for its streams (`core_module/granted_files.py`).
 3. Counts and lengths are capped (`common/abi.py`), as POSIX allows.
 """
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.unsafe.store import CoreCallback
 
-__all__ = ["copy_entries_to_guest", "errno_of", "host_functions", "write_within_output_limit"]
+__all__ = ["errno_of", "host_functions", "stream_handler", "write_within_output_limit"]
 
 MAX_SHORT_WRITE_BYTES: Final = 4096
 """The size of the longest write that is made without suspending the fiber."""
@@ -205,7 +205,7 @@ def _is_open(caller: Caller, fd: int) -> bool:
 
 
 def fd_renumber(caller: Caller, source: int, target: int) -> int | None:
-    # the target may be a file: the router has checked that the file is open
+    # the target may be a file: `granted_files.py` has checked that, and closed it
     if not _is_open(caller, source) or not (_is_open(caller, target) or caller.has_files):
         return abi.EBADF
     if source != target:
@@ -267,35 +267,6 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
     if length < len(CHANNEL_NAME):
         return abi.ENAMETOOLONG
     caller.memory.write(pointer, CHANNEL_NAME)
-    return abi.SUCCESS
-
-
-def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Copy the next entries to the guest.
-
-    Without a cached listing, return `ERRNO_LISTING_MISSING` to have the router read them.
-    """
-    if _is_open(caller, fd) and (fd != abi.CHANNEL_DESCRIPTOR or caller.streams > abi.CHANNEL_DESCRIPTOR):
-        return abi.ENOTSUP
-    if caller.keep is None:  # no router, and so no directories
-        return abi.EBADF
-    return (
-        copy_entries_to_guest(caller, fd, pointer, length, cookie, used)
-        if cookie
-        else abi.ERRNO_LISTING_MISSING
-    )
-
-
-def copy_entries_to_guest(
-    caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int
-) -> int | None:
-    """Copy entries from a cached listing to the guest. Return `ERRNO_LISTING_MISSING` if there is none."""
-    caller.memory.check(pointer, length)
-    chunk = caller.keep.listings.read_chunk(fd, cookie, length)
-    if chunk is None:
-        return abi.ERRNO_LISTING_MISSING
-    caller.memory.write(pointer, chunk)
-    caller.memory.write_u32(used, len(chunk))
     return abi.SUCCESS
 
 
@@ -381,7 +352,6 @@ _IMPLEMENTATIONS: Final[dict[str, Attempt]] = {
     "fd_prestat_dir_name": fd_prestat_dir_name,
     "fd_prestat_get": fd_prestat_get,
     "fd_read": fd_read,
-    "fd_readdir": fd_readdir,
     "fd_renumber": fd_renumber,
     "fd_write": fd_write,
     "poll_oneoff": poll_oneoff,
@@ -402,19 +372,20 @@ _IMPLEMENTATIONS: Final[dict[str, Attempt]] = {
 }
 
 
-@cache
-def host_functions(*, inline: bool, routed: bool = False) -> dict[str, CoreCallback]:
-    """Return a host function for each preview 1 function that wasmtime does not handle natively.
+def stream_handler(name: str) -> Attempt:
+    """Return the handler of a function for a process without files, or for a stream."""
+    return _IMPLEMENTATIONS.get(name) or _unsupported_on_streams(abi.ENOTSUP)
 
-    The functions for the descriptor router (`routed`) do not start output buffering.
-    """
-    other = _unsupported_on_streams(abi.ENOTSUP)
+
+@cache
+def host_functions(*, inline: bool) -> dict[str, CoreCallback]:
+    """Return a host function for each preview 1 function that wasmtime does not handle natively."""
     return {
         name: host_function(
             name,
-            _IMPLEMENTATIONS.get(name, other),
+            stream_handler(name),
             inline=inline,
-            shortcut=_short_write if name == "fd_write" and not routed else None,
+            shortcut=_short_write if name == "fd_write" else None,
         )
         for name in abi.SIGNATURES
         if name not in abi.FUNCTIONS_PROVIDED_BY_WASMTIME

@@ -1,9 +1,8 @@
 """The rewrites that are applied to a core module before it is compiled.
 
 1. A start function is deferred: it becomes the export `ww:start`, which is called once the whole process is
-   set up. Normally it runs during instantiation. But the descriptor router is instantiated after the guest,
-   whose memory it needs, so a file call in the start function would fail. No guest code runs between
-   instantiation and `ww:start`, so the guest sees no difference.
+   set up. Normally it runs during instantiation, and so would run again in each forked subprocess. No guest
+   code runs between instantiation and `ww:start`, so the guest sees no difference.
 2. Short writes are buffered (`output_buffering.py`).
 3. Refused table growth is reported to the host (`refused_tables.py`).
 4. Small loops are unrolled (`unrolling.py`) if the engine checks the epoch in every iteration.

@@ -13,15 +13,13 @@ from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, UNLOCKED, WR
 from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.files.listing import Listing
 from wetware.wasm.posix.calls.invocation import signed
-from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
-from wetware.wasm.posix.host_streams import is_keyboard
 from wetware.wasm.runtime.deferred_warnings import print_warnings
 from wetware.wasm.wasi.poll import EVENT_LAYOUT, NO_CLOCK, REPORTED_WRITABLE_BYTES, parse_subscriptions
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_types import Stat
-    from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.posix.calls.invocation import FileCaller, Invocation
     from wetware.wasm.runtime.hostcall import Attempt
 
 __all__ = ["HANDLERS", "encode_stat", "time_flags"]
@@ -31,6 +29,8 @@ _FILESTAT: Final = struct.Struct("<QQB3xIQQQQQ")
 _FDSTAT: Final = struct.Struct("<BxH4xQQ")
 _ALL_RIGHTS: Final = (1 << 28) - 1
 _RIGHT_FD_READDIR: Final = 1 << 14
+_RIGHTS_OF_FILES_ONLY: Final = 1 << 2 | 1 << 5 | 1 << 8 | 1 << 19 | 1 << 22
+"""The rights to seek, to tell, to allocate, and to set a size by path and by descriptor."""
 _MAX_TIME_NS: Final = (1 << 64) - 1
 _ALL_TIME_FLAGS: Final = 15
 _MAX_UNCACHED_LISTING_BYTES: Final = 4096
@@ -73,7 +73,7 @@ def time_flags(flags: int) -> int:
 
 
 # --- reading and writing ---
-def _buffers(call: Invocation, vectors: int, count: int, done: int) -> tuple[list[tuple[int, int]], int]:
+def _buffers(call: FileCaller, vectors: int, count: int, done: int) -> tuple[list[tuple[int, int]], int]:
     """Return a call's buffers, cut to `MAX_TRANSFER_BYTES`, and their size.
 
     All pointers are checked now, or a fault would lose bytes that were already taken from a pipe.
@@ -88,7 +88,7 @@ def _buffers(call: Invocation, vectors: int, count: int, done: int) -> tuple[lis
     return buffers, total
 
 
-def _scatter(call: Invocation, content: bytes, buffers: list[tuple[int, int]], done: int) -> int:
+def _scatter(call: FileCaller, content: bytes, buffers: list[tuple[int, int]], done: int) -> int:
     at = 0
     for pointer, length in buffers:
         call.memory.write(pointer, content[at : at + length])
@@ -97,7 +97,7 @@ def _scatter(call: Invocation, content: bytes, buffers: list[tuple[int, int]], d
     return SUCCESS
 
 
-def _gather(call: Invocation, vectors: int, count: int, done: int) -> bytes:
+def _gather(call: FileCaller, vectors: int, count: int, done: int) -> bytes:
     return b"".join([call.memory.read(*buffer) for buffer in _buffers(call, vectors, count, done)[0]])
 
 
@@ -107,17 +107,9 @@ def _file_offset(value: int) -> int:
     return value
 
 
-def _signal_comes_first(call: Invocation, description: object) -> bool:
-    """Return whether a pending signal must interrupt a reader, even if there is input.
-
-    Otherwise, bash would add the keys that follow a Ctrl-C to the line that it is to discard.
-    """
-    return bool(call.process.pending) and is_keyboard(description)
-
-
-def fd_read(call: Invocation, fd: int, vectors: int, count: int, done: int) -> int | None:
+def fd_read(call: FileCaller, fd: int, vectors: int, count: int, done: int) -> int | None:
     description, memory = call.files.get(fd), call.memory
-    if _signal_comes_first(call, description):
+    if call.signal_comes_first(description):
         return call.wait()
     if count == 1:  # the usual case, with the checks of `_buffers`
         pointer, size = _VECTOR.unpack(memory.read(vectors, 8))
@@ -139,7 +131,7 @@ def fd_read_line(
     description, size = call.files.get(fd), 1
     call.memory.check(pointer, length)
     call.memory.check(done, 4)
-    if _signal_comes_first(call, description):
+    if call.signal_comes_first(description):
         return call.wait()
     with call.files.sandbox.lock:  # or another reader could take the line in between
         if isinstance(description, PipeEnd):
@@ -148,18 +140,18 @@ def fd_read_line(
     return call.wait() if content is None else _scatter(call, content, [(pointer, length)], done)
 
 
-def fd_pread(call: Invocation, fd: int, vectors: int, count: int, offset: int, done: int) -> int:
+def fd_pread(call: FileCaller, fd: int, vectors: int, count: int, offset: int, done: int) -> int:
     buffers, size = _buffers(call, vectors, count, done)
     return _scatter(call, call.files.get(fd).read_at(size, _file_offset(offset)), buffers, done)
 
 
-def fd_write(call: Invocation, fd: int, vectors: int, count: int, done: int) -> int | None:
+def fd_write(call: FileCaller, fd: int, vectors: int, count: int, done: int) -> int | None:
     call.has_used_stderr |= fd == 2
     try:
         taken = call.files.get(fd).write(call.fiber, _gather(call, vectors, count, done))
     except FileError as error:
         if error.number == abi.EPIPE:
-            call.process.raise_signal(SIGPIPE)
+            call.on_broken_pipe()
         raise
     if taken is None:
         return call.wait()
@@ -167,22 +159,24 @@ def fd_write(call: Invocation, fd: int, vectors: int, count: int, done: int) -> 
     return SUCCESS
 
 
-def fd_pwrite(call: Invocation, fd: int, vectors: int, count: int, offset: int, done: int) -> int:
+def fd_pwrite(call: FileCaller, fd: int, vectors: int, count: int, offset: int, done: int) -> int:
     content = _gather(call, vectors, count, done)
     call.memory.write_u32(done, call.files.get(fd).write_at(content, _file_offset(offset)))
     return SUCCESS
 
 
-def fd_seek(call: Invocation, fd: int, offset: int, whence: int, result: int) -> int:
-    call.memory.write(result, call.files.get(fd).seek(signed(offset, 64), whence).to_bytes(8, "little"))
+def fd_seek(call: FileCaller, fd: int, offset: int, whence: int, result: int) -> int:
+    if (description := call.files.get(fd)).filetype == abi.FILETYPE_DIRECTORY:
+        return abi.EISDIR
+    call.memory.write(result, description.seek(signed(offset, 64), whence).to_bytes(8, "little"))
     return SUCCESS
 
 
-def fd_tell(call: Invocation, fd: int, result: int) -> int:
+def fd_tell(call: FileCaller, fd: int, result: int) -> int:
     return fd_seek(call, fd, 0, 1, result)
 
 
-def fd_readdir(call: Invocation, fd: int, pointer: int, length: int, cookie: int, used: int) -> int:
+def fd_readdir(call: FileCaller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int:
     description = call.files.get(fd)
     call.memory.check(pointer, length)
     chunk = call.listings.read_chunk(fd, cookie, length) if cookie else None
@@ -208,7 +202,7 @@ def _event(call: Invocation, tag: int, target: int) -> tuple[int, int, int, int]
         if tag == abi.EVENTTYPE_FD_READ:
             description = call.files.get(target)
             size = description.available(call.fiber)
-            if _signal_comes_first(call, description):
+            if call.signal_comes_first(description):
                 return None
             return None if size is None else (SUCCESS, tag, size, 0 if size else abi.EVENT_HANGUP)
         if tag == abi.EVENTTYPE_FD_WRITE:
@@ -242,52 +236,59 @@ def poll_oneoff(call: Invocation, pointer: int, results: int, count: int, done: 
 
 
 # --- metadata ---
-def fd_fdstat_get(call: Invocation, fd: int, pointer: int) -> int:
+def fd_fdstat_get(call: FileCaller, fd: int, pointer: int) -> int:
     description, rights = call.files.get(fd), _ALL_RIGHTS  # with the right to seek, `isatty` is false
     if not description.reads:
         rights &= ~(abi.RIGHT_FD_READ | _RIGHT_FD_READDIR)
     if not description.writes:
         rights &= ~abi.RIGHT_FD_WRITE
+    if description.filetype == abi.FILETYPE_DIRECTORY:
+        rights &= ~_RIGHTS_OF_FILES_ONLY
     flags = abi.FDFLAGS_APPEND * description.append | abi.FDFLAGS_NONBLOCK * (not description.blocking)
+    flags |= abi.FDFLAGS_SYNC * description.syncs_writes
     call.memory.write(pointer, _FDSTAT.pack(_wasi_filetype(description.filetype), flags, rights, _ALL_RIGHTS))
     return SUCCESS
 
 
-def fd_fdstat_set_flags(call: Invocation, fd: int, flags: int) -> int:
+def fd_fdstat_set_flags(call: FileCaller, fd: int, flags: int) -> int:
     description = call.files.get(fd)
     description.append = bool(flags & abi.FDFLAGS_APPEND)
     description.blocking = not flags & abi.FDFLAGS_NONBLOCK
     return SUCCESS
 
 
-def fd_filestat_get(call: Invocation, fd: int, pointer: int) -> int:
+def fd_filestat_get(call: FileCaller, fd: int, pointer: int) -> int:
     call.memory.write(pointer, encode_stat(call.files.get(fd).stat()))
     return SUCCESS
 
 
-def fd_filestat_set_size(call: Invocation, fd: int, size: int) -> int:
+def fd_filestat_set_size(call: FileCaller, fd: int, size: int) -> int:
     call.files.get(fd).truncate(_file_offset(size))
     return SUCCESS
 
 
-def fd_filestat_set_times(call: Invocation, fd: int, accessed: int, modified: int, flags: int) -> int:
+def fd_filestat_set_times(call: FileCaller, fd: int, accessed: int, modified: int, flags: int) -> int:
     call.files.get(fd).set_times(accessed, modified, time_flags(flags))
     return SUCCESS
 
 
-def fd_sync(call: Invocation, fd: int) -> int:
+def fd_allocate(call: FileCaller, fd: int, _offset: int, _length: int) -> int:
+    return abi.EISDIR if call.files.get(fd).filetype == abi.FILETYPE_DIRECTORY else abi.ENOTSUP
+
+
+def fd_sync(call: FileCaller, fd: int) -> int:
     call.files.get(fd).sync()
     return SUCCESS
 
 
-def fd_prestat_get(call: Invocation, fd: int, pointer: int) -> int:
+def fd_prestat_get(call: FileCaller, fd: int, pointer: int) -> int:
     if fd not in call.preopens:
         return abi.EBADF
     call.memory.write(pointer, _VECTOR.pack(abi.PREOPENTYPE_DIR, len(call.preopens[fd])))
     return SUCCESS
 
 
-def fd_prestat_dir_name(call: Invocation, fd: int, pointer: int, length: int) -> int:
+def fd_prestat_dir_name(call: FileCaller, fd: int, pointer: int, length: int) -> int:
     if fd not in call.preopens:
         return abi.EBADF
     if length < len(call.preopens[fd]):
@@ -322,9 +323,8 @@ def fd_close(call: Invocation, fd: int) -> int:
         report_limit("memory")
     if fd == 2:
         print_warnings(call.fiber)
-    call.files.close(fd)
     call.preopens.pop(fd, None)
-    return SUCCESS
+    return call.files.close(fd)
 
 
 def fd_renumber(call: Invocation, fd: int, target: int) -> int:
@@ -368,7 +368,7 @@ def fd_cloexec(call: Invocation, fd: int, value: int, previous: int) -> int:
 def _always(errno: int) -> Attempt:
     """Return a handler that gives one result for every open descriptor."""
 
-    def handler(call: Invocation, fd: int, *_arguments: int) -> int:
+    def handler(call: FileCaller, fd: int, *_arguments: int) -> int:
         call.files.get(fd)
         return errno
 
@@ -386,12 +386,12 @@ _NAMED: Final[tuple[Attempt, ...]] = (
         fd_read_line,
     ),
     *(fd_prestat_get, fd_prestat_dir_name, fd_close, fd_renumber, fd_pipe, fd_dup, fd_cloexec),
-    *(fd_lock, fd_test_lock),
+    *(fd_allocate, fd_lock, fd_test_lock),
 )
 HANDLERS: Final[dict[str, Attempt]] = {
     **{each.__name__: each for each in _NAMED},
     "fd_advise": _always(SUCCESS),
     "fd_datasync": fd_sync,
-    **dict.fromkeys(("fd_allocate", "fd_fdstat_set_rights"), _always(abi.ENOTSUP)),
+    "fd_fdstat_set_rights": _always(abi.ENOTSUP),
     **dict.fromkeys(("sock_accept", "sock_recv", "sock_send", "sock_shutdown"), _always(abi.ENOTSOCK)),
 }

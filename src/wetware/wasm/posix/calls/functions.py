@@ -20,6 +20,7 @@ from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.limit_reports import report_limit, report_once
 from wetware.wasm.posix.calls import descriptors, paths, processes, table
+from wetware.wasm.posix.calls.invocation import QUICK_CALLS_NS
 from wetware.wasm.runtime.hostcall import Attempt, host_function
 from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
 from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
 
 __all__ = ["HANDLERS", "host_functions"]
 
-QUICK_CALLS_NS: Final = 1_000_000
 _CLOCK_COUNT: Final = 4  # real time, monotonic time, and the CPU times of the process and the thread
 _NEVER_QUICK: Final = frozenset({"proc_exec", "proc_exit", "proc_fork", "random_get", "sched_yield"})
 """These end the fiber or its slice, start another fiber, or must not be tried twice."""

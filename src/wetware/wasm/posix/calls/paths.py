@@ -1,7 +1,7 @@
 """The host functions that take a path.
 
-A directory descriptor is only the start of a relative path, as in POSIX. It confines nothing: each process
-may reach all files of its sandbox.
+In a sandbox, a directory descriptor is only the start of a relative path, as in POSIX. It confines nothing:
+each process may reach all files of its sandbox.
 """
 
 from __future__ import annotations
@@ -12,13 +12,12 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
 from wetware.wasm.common.abi import SUCCESS
-from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.file_types import DIRECTORY, FileError
 from wetware.wasm.posix.calls.descriptors import encode_stat, time_flags
 from wetware.wasm.posix.calls.invocation import directory
-from wetware.wasm.posix.process_files import DIRECTORY
 
 if TYPE_CHECKING:
-    from wetware.wasm.posix.calls.invocation import Invocation
+    from wetware.wasm.posix.calls.invocation import FileCaller, Invocation
     from wetware.wasm.runtime.hostcall import Attempt
 
 __all__ = ["HANDLERS", "preopen_directories"]
@@ -31,6 +30,8 @@ _FOLLOW: Final = 1
 # The flags of `file_open` are those of Linux on x86-64, whatever the host is.
 _ACCESS, _READ_ONLY, _WRITE_ONLY, _READ_WRITE = 3, 0, 1, 2
 _APPEND, _NONBLOCK, _NOFOLLOW, _CLOEXEC = 0o2000, 0o4000, 0o400000, 0o2000000
+_DSYNC: Final = 0o10000
+"""`O_SYNC` includes this flag."""
 _FLAGS_BY_OFLAGS: Final = [
     sum(flag for bit, flag in enumerate((0o100, 0o200000, 0o200, 0o1000)) if oflags >> bit & 1)
     for oflags in range(16)  # create, directory, exclusive, truncate
@@ -62,6 +63,15 @@ def file_open(
     call: Invocation, at: int, path: int, length: int, flags: int, mode: int, result: int
 ) -> int | None:
     """Open a file like `openat`."""
+    errno = _open(call, at, path, length, flags, mode, result)
+    if errno == SUCCESS and flags & _CLOEXEC:
+        call.files.set_cloexec(call.memory.read_u32(result), True)
+    return errno
+
+
+def _open(
+    call: FileCaller, at: int, path: int, length: int, flags: int, mode: int, result: int
+) -> int | None:
     call.memory.check(result, 4)
     fd = call.files.open_descriptor(
         call.fiber,
@@ -76,16 +86,14 @@ def file_open(
         mode=mode,
     )
     if fd is None:
-        if (errno := call.wait()) is not None:
-            call.files.cancel_open()
-        return errno
-    if flags & _CLOEXEC:
-        call.files.set_cloexec(fd, True)
+        return call.wait()
+    if flags & _DSYNC:
+        call.files.get(fd).sync_writes()
     call.memory.write_u32(result, fd)
     return SUCCESS
 
 
-def path_open(call: Invocation, *arguments: int) -> int | None:
+def path_open(call: FileCaller, *arguments: int) -> int | None:
     at, lookup, path, length, oflags, rights, _inherited, fdflags, result = arguments
     if oflags >= len(_FLAGS_BY_OFLAGS):
         return abi.EINVAL
@@ -94,41 +102,42 @@ def path_open(call: Invocation, *arguments: int) -> int | None:
         flags |= _READ_WRITE if rights & abi.RIGHT_FD_READ else _WRITE_ONLY
     flags |= _APPEND if fdflags & abi.FDFLAGS_APPEND else 0
     flags |= _NONBLOCK if fdflags & abi.FDFLAGS_NONBLOCK else 0
+    flags |= _DSYNC if fdflags & (abi.FDFLAGS_DSYNC | abi.FDFLAGS_SYNC) else 0
     flags |= 0 if lookup & _FOLLOW else _NOFOLLOW
-    return file_open(call, at, path, length, flags, 0o666, result)
+    return _open(call, at, path, length, flags, 0o666, result)
 
 
-def path_filestat_get(call: Invocation, at: int, lookup: int, path: int, length: int, result: int) -> int:
+def path_filestat_get(call: FileCaller, at: int, lookup: int, path: int, length: int, result: int) -> int:
     found = call.files.stat(call.path(path, length), at=directory(at), follow=bool(lookup & _FOLLOW))
     call.memory.write(result, encode_stat(found))
     return SUCCESS
 
 
 def path_filestat_set_times(
-    call: Invocation, at: int, lookup: int, path: int, length: int, accessed: int, modified: int, flags: int
+    call: FileCaller, at: int, lookup: int, path: int, length: int, accessed: int, modified: int, flags: int
 ) -> int:
     name, follow = call.path(path, length), bool(lookup & _FOLLOW)
     call.files.set_times(name, accessed, modified, time_flags(flags), at=directory(at), follow=follow)
     return SUCCESS
 
 
-def path_create_directory(call: Invocation, at: int, path: int, length: int) -> int:
+def path_create_directory(call: FileCaller, at: int, path: int, length: int) -> int:
     call.files.mkdir(call.path(path, length), at=directory(at))
     return SUCCESS
 
 
-def path_remove_directory(call: Invocation, at: int, path: int, length: int) -> int:
+def path_remove_directory(call: FileCaller, at: int, path: int, length: int) -> int:
     call.files.rmdir(call.path(path, length), at=directory(at))
     return SUCCESS
 
 
-def path_unlink_file(call: Invocation, at: int, path: int, length: int) -> int:
+def path_unlink_file(call: FileCaller, at: int, path: int, length: int) -> int:
     call.files.unlink(call.path(path, length), at=directory(at))
     return SUCCESS
 
 
 def path_rename(
-    call: Invocation, at: int, old: int, length: int, new_at: int, new: int, new_length: int
+    call: FileCaller, at: int, old: int, length: int, new_at: int, new: int, new_length: int
 ) -> int:
     names = call.path(old, length), call.path(new, new_length)
     call.files.rename(*names, at=directory(at), new_at=directory(new_at))
@@ -136,22 +145,23 @@ def path_rename(
 
 
 def path_link(
-    call: Invocation, at: int, lookup: int, old: int, length: int, new_at: int, new: int, new_length: int
+    call: FileCaller, at: int, lookup: int, old: int, length: int, new_at: int, new: int, new_length: int
 ) -> int:
     names = call.path(old, length), call.path(new, new_length)
     call.files.link(*names, at=directory(at), new_at=directory(new_at), follow=bool(lookup & _FOLLOW))
     return SUCCESS
 
 
-def path_symlink(call: Invocation, target: int, target_length: int, at: int, path: int, length: int) -> int:
+def path_symlink(call: FileCaller, target: int, target_length: int, at: int, path: int, length: int) -> int:
     call.files.symlink(call.path(target, target_length), call.path(path, length), at=directory(at))
     return SUCCESS
 
 
 def path_readlink(
-    call: Invocation, at: int, path: int, length: int, buffer: int, size: int, used: int
+    call: FileCaller, at: int, path: int, length: int, buffer: int, size: int, used: int
 ) -> int:
-    target = call.files.readlink(call.path(path, length), at=directory(at)).encode()[:size]
+    text = call.files.readlink(call.path(path, length), at=directory(at))
+    target = text.encode(errors="surrogateescape")[:size]
     call.memory.write(buffer, target)
     call.memory.write_u32(used, len(target))
     return SUCCESS
