@@ -277,9 +277,17 @@ def test_go_sdk_keeps_all_earlier_declarations(today, before):
     assert not lost, "sdk/go no longer has\n" + "\n".join(lost)
 
 
+SILENT_LOGGERS = {
+    "wetware.wasm.file_threads",
+    "wetware.wasm.files.host_locks",
+    "wetware.wasm.files.nested_grants",
+}
+"""These only warned of what plain modules could do before they used the file store."""
+
+
 @pytest.mark.parametrize("version", [version for version in FORMATS if version >= 13])
 def test_loggers_keep_their_names(today, version):
-    lost = sorted(set(BEFORE[version]["loggers"]) - set(today["loggers"]))
+    lost = sorted(set(BEFORE[version]["loggers"]) - set(today["loggers"]) - SILENT_LOGGERS)
     assert not lost, (
         f"nothing logs as {', '.join(lost)}: a moved module must pass its former name to getLogger"
     )

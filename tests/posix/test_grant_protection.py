@@ -7,7 +7,7 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from shared_files import sandbox_process
+from shared_files import opening_module, sandbox_process
 
 from wetware import Dir, Node
 from wetware.errors import InternalError, WetwareError
@@ -17,7 +17,6 @@ from wetware.wasm.files.listing import entries
 from wetware.wasm.files.nested_grants import NestedGrants
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
 from wetware.wasm.runtime.engine import parse_text_format
-from wetware.wasm.system.file_threads import FileThreads
 from wetware.wasm.system.linux_capabilities import read_capabilities
 
 BOTH_MODES = pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
@@ -135,12 +134,16 @@ def test_directory_that_is_granted_both_ways_is_writable(tmp_path):
             files.unlink("/r/new")
 
 
-async def test_core_module_with_a_nested_grant_starts_with_a_warning(grants, caplog):
+@BOTH_MODES
+@pytest.mark.parametrize(
+    ("path", "errno"),
+    [("a/new", 0), ("a/ro/out/new", 0), *((each, abi.EPERM) for each in ("a/ro/new", "last", "hard"))],
+)
+async def test_core_module_cannot_change_a_nested_grant(tmp_path, grants, isolation, path, errno):
+    before = state(tmp_path / "a/ro")
     async with Node() as node:
-        program = await node.load(parse_text_format(b'(module (func (export "_start")))'))
-        for dirs in grants[1:], grants:
-            await (await node.spawn(program, dirs=dirs)).wait()
-            assert ("can change the read-only directory '/w/a/ro'" in caplog.text) == (dirs is grants)
+        result = await node.run(opening_module(path, CREATE | TRUNCATE), dirs=grants, isolation=isolation)
+    assert (result.exit_code, state(tmp_path / "a/ro")) == (errno, before)
 
 
 @BOTH_MODES
@@ -224,7 +227,7 @@ UNLINKING = f"""(module
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["module", "python"])
-async def test_file_calls_on_the_engines_threads_count_as_cpu_time(tmp_path, kind):
+async def test_file_calls_count_as_cpu_time(tmp_path, kind):
     (tmp_path / "30").mkdir()
     for number in range(30):  # the kernel takes far longer to follow these than a guest to ask
         (tmp_path / str(number)).symlink_to("30/../" * 600 + str(number + 1))
@@ -252,13 +255,3 @@ async def test_file_methods_count_as_cpu_time(tmp_path, monkeypatch):
         monkeypatch.setattr("wetware.wasm.posix.sandbox.time", clock)
         with pytest.raises(WetwareError, match="cpu limit"):
             await session.files.mkdir("/w/expensive")
-
-
-def test_nobody_pays_for_the_engines_threads_while_another_caller_uses_them(monkeypatch):
-    threads, readings = FileThreads(), iter(range(0, 100, 10))
-    monkeypatch.setattr(threads, "_read", lambda: (next(readings),) * 2)
-    threads.enter()
-    threads.enter()
-    assert (threads.leave(), threads.leave()) == (0, 0)
-    threads.enter()
-    assert threads.leave() == 10

@@ -13,13 +13,12 @@ import file_operations
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import DEFAULT_MODE_ONLY, OTHER_MODE_NIGHTLY
-from shared_files import sandbox_process
+from shared_files import opening_module, sandbox_process
 
 from wetware import Dir, Node
 from wetware.base.system.range_locks import F_OFD_SETLK, READ_LOCK, WRITE_LOCK, range_lock_request
-from wetware.wasm.files import delayed_closes, host_locks
+from wetware.wasm.files import delayed_closes
 from wetware.wasm.python.command_files import shell_commands
-from wetware.wasm.unsafe.engine import parse_text_format
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
@@ -433,16 +432,12 @@ def test_database_is_reopened_without_limit_while_another_holder_prevents_the_gu
     assert open_count(tmp_path / "a.db") == 1
 
 
-async def test_core_module_that_could_release_a_lock_starts_with_a_warning(
-    node, tmp_path, database, caplog, monkeypatch
+async def test_core_module_that_closes_a_database_leaves_the_lock_of_the_embedding_program(
+    node, tmp_path, dirs, database
 ):
-    monkeypatch.setattr(host_locks, "_MANY_DESCRIPTORS", 1 << 30)
-    monkeypatch.setattr(host_locks.HOST_LOCKS, "_search_at", 0)
-    (tmp_path / "a").mkdir()
-    program = await node.load(parse_text_format(b'(module (func (export "_start")))'))
-    for folder in tmp_path / "a", tmp_path:
-        await (await node.spawn(program, dirs={"/data": folder})).wait()
-        assert ("a.db', this program loses its POSIX locks" in caplog.text) == (folder is tmp_path)
+    database.execute("begin exclusive")
+    assert (await node.run(opening_module("a.db"), dirs=dirs)).ok
+    assert "database is locked" in (await node.run(f"{CONNECT}db.execute('delete from t')", dirs=dirs)).stderr
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])

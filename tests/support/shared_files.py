@@ -3,6 +3,7 @@
 import contextlib
 from types import SimpleNamespace
 
+from wetware.wasm.common import abi
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
 from wetware.wasm.files.file_store import FileStore
@@ -11,7 +12,28 @@ from wetware.wasm.limits import Limits
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.process_files import ProcessFiles
 from wetware.wasm.posix.sandbox_files import SandboxFiles
+from wetware.wasm.runtime.engine import parse_text_format
 from wetware.wasm.runtime.wasi_setup import WasiSetup
+
+
+def opening_module(path, oflags=0, *, fdflags=0):
+    """Return a plain module that opens a path, writes a byte if given `oflags`, and exits with an errno."""
+    text = f"""(module
+      (import "{abi.MODULE_NAME}" "path_open"
+        (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
+      (import "{abi.MODULE_NAME}" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+      (import "{abi.MODULE_NAME}" "fd_close" (func $close (param i32) (result i32)))
+      (import "{abi.MODULE_NAME}" "proc_exit" (func $exit (param i32)))
+      (memory (export "memory") 1) (data (i32.const 8) "\\20\\00\\00\\00\\01") (data (i32.const 32) "{path}")
+      (func $check (param i32) (if (local.get 0) (then (call $exit (local.get 0)))))
+      (func (export "_start")
+        (call $check (call $open (i32.const 3) (i32.const 1) (i32.const 32) (i32.const {len(path)})
+          (i32.const {oflags}) (i64.const {abi.RIGHT_FD_WRITE if oflags else abi.RIGHT_FD_READ})
+          (i64.const 0) (i32.const {fdflags}) (i32.const 0)))
+        (if (i32.const {oflags}) (then
+          (call $check (call $write (i32.load (i32.const 0)) (i32.const 8) (i32.const 1) (i32.const 4)))))
+        (call $check (call $close (i32.load (i32.const 0))))))"""
+    return parse_text_format(text.encode())
 
 
 class FakeProcess:

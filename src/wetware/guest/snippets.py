@@ -184,6 +184,8 @@ class SnippetRunner:
         if paths := request["files"] or request.get("uploaded"):
             for name, content in request["files"].items():
                 host.put_file(name, content)
+            directory = request.get("directory") or os.getcwd()  # noqa: PTH109 - `Path` is slower
+            _write_all(2, uploads.copy_to_directory(paths, directory).encode(errors="replace"))
             preload.warn_of_missed_files(paths)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import io
+import os
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import REFUSED_FOR_MEMORY
 from wetware.guest import host
+from wetware.guest.runner.file_control import copy_input
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from wetware.base.guest_protocol.snippet_request import UploadSizes
 
-__all__ = ["PARTS", "read_exactly", "receive"]
+__all__ = ["PARTS", "copy_to_directory", "read_exactly", "receive"]
 
 _READ_BYTES: Final = 256 << 10
 _SPARE_BYTES: Final = 8 * _READ_BYTES
@@ -37,6 +40,18 @@ def read_exactly(size: int) -> bytes:
     buffer = io.BytesIO()
     _read(size, buffer.write)
     return buffer.getvalue()
+
+
+def copy_to_directory(names: Iterable[str], directory: str) -> str:
+    """Copy the inputs that have relative names into a working directory. Return a warning, or ""."""
+    if directory == "/" or (directory := os.path.realpath(directory)) == "/":
+        return ""
+    warning = ""
+    # The longest first, because the copy of "a" in "/app" would replace the input "app/a".
+    for name in sorted(names, key=len, reverse=True):
+        if not name.startswith(("/", DATA_FILE_PREFIX)) and (problem := copy_input(name, directory)):
+            warning += f"warning: the input {name!r} is only at {'/' + name!r}, because {problem}\n"
+    return warning
 
 
 def receive(sizes: UploadSizes, *, may_refuse: bool) -> str:

@@ -66,8 +66,8 @@ class Files:
     async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
         """Create or overwrite a file, and create its directories.
 
-        Bytes or text beyond the sandbox's limits leave the file as it was. After any other error, it may
-        have a part of the content.
+        Bytes or text beyond the sandbox's limits or a disk's free space leave the file as it was. After
+        any other error, it may have a part of the content.
         """
         if isinstance(content, AsyncIterable):
             await self._create(path, content)
@@ -92,9 +92,14 @@ class Files:
         except FileNotFoundError:
             await self._create_or_remove(path, content)
             return
-        if len(content) > old:  # this takes all the space at once, while the old content is intact
-            await self._call("write", path, len(content) - 1, content[-1:])
-        await self._overwrite(path, len(content), content)
+        try:  # what needs more space comes first, while the old content is intact
+            await self._write_from(path, old, _slices(memoryview(content)[old:]))
+        except OSError:
+            with contextlib.suppress(OSError):  # the first error says more
+                await self._call("shorten", path, old)
+            raise
+        await self._call("shorten", path, len(content))
+        await self._write_from(path, 0, _slices(memoryview(content)[:old]))
 
     async def _create_or_remove(self, path: _Path, content: bytes) -> None:
         try:
@@ -242,17 +247,21 @@ class Files:
 
 
 async def _chunks(content: bytes | str | AsyncIterable[bytes]) -> AsyncIterator[memoryview]:
-    """Yield a chunk that fits into any call, and then larger ones."""
     if isinstance(content, AsyncIterable):
         async for part in content:
             async for chunk in _chunks(part):
                 yield chunk
     else:
-        whole = memoryview(as_bytes(content, "content"))
-        if whole:
-            yield whole[:CHUNK_BYTES]
-        for start in range(CHUNK_BYTES, len(whole), LOCAL_WRITE_BYTES):
-            yield whole[start : start + LOCAL_WRITE_BYTES]
+        async for chunk in _slices(memoryview(as_bytes(content, "content"))):
+            yield chunk
+
+
+async def _slices(whole: memoryview) -> AsyncIterator[memoryview]:
+    """Yield a chunk that fits into any call, and then larger ones."""
+    if whole:
+        yield whole[:CHUNK_BYTES]
+    for start in range(CHUNK_BYTES, len(whole), LOCAL_WRITE_BYTES):
+        yield whole[start : start + LOCAL_WRITE_BYTES]
 
 
 def _entries(reply: Sandbox_FileResults) -> list[FileInfo]:

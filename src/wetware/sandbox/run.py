@@ -247,7 +247,8 @@ def _apply_shell_options(
         if cwd is not None:
             raise LocalError("`cwd` needs `shell=True`: in Python source, call `os.chdir`")
         return source
-    return shell_source(source, cwd)
+    program = shell_source(source, cwd)
+    return Snippet(program, directory=str(cwd)) if cwd and options.get("files") else program
 
 
 async def _start_program(

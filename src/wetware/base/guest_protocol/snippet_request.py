@@ -128,7 +128,7 @@ class Request(TypedDict, total=False):
     action: Literal["prepare", "after_resume", "end_all", "wait_for_files", "upload", "continue"]
     program: str  # with an action: the new `sys.argv`, and a working directory to create
     arguments: Sequence[str]
-    directory: str
+    directory: str  # without an action: the future working directory, for relative `files`
 
 
 def default_fields() -> dict[str, Any]:

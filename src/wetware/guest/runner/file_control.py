@@ -7,7 +7,7 @@ import os
 import time
 from typing import Any, Final
 
-__all__ = ["UNLOCKED", "lock", "open_descriptor_by_command", "run_command"]
+__all__ = ["UNLOCKED", "copy_input", "lock", "open_descriptor_by_command", "run_command"]
 
 UNLOCKED: Final = 2
 """The host's number for the absence of a lock."""
@@ -32,6 +32,15 @@ def run_command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) 
         failed = error.errno or errno.EIO
     # Outside the `except` block, so that no traceback shows the command.
     raise OSError(failed, os.strerror(failed), *([] if isinstance(file, int) else [os.fspath(file)]))
+
+
+def copy_input(name: str, directory: str) -> str:
+    """Copy an input file from `/` into a directory. Return "", or why that is impossible."""
+    try:
+        reply = run_command("/", f"copy-input {name}{_COMMAND_PREFIX}{directory}")
+    except OSError as error:
+        return "that needs a node of 0.5.0" if error.errno == errno.EINVAL else str(error.strerror)
+    return "" if reply == "ok" else reply
 
 
 def open_descriptor_by_command(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:

@@ -14,23 +14,22 @@ Invariants:
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Limit
 from wetware.wasm.common.traps import EndOfProcess, trap
-from wetware.wasm.files.file_types import FileUser
+from wetware.wasm.files.file_types import FileError, FileUser
+from wetware.wasm.runtime.deferred_warnings import defer_warning
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Generator, Iterator
 
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
-    from wetware.wasm.files.file_types import Stat
-    from wetware.wasm.files.open_files import Descriptor
     from wetware.wasm.memory.host_memory import HostMemory
-    from wetware.wasm.runtime.wasi_setup import OpenDirectory
     from wetware.wasm.streams.inputs import BytesInput
     from wetware.wasm.wasi2.loopback import Loopback, SocketEvents
+    from wetware.wasm.wasi2.path_view import PathView
 
 __all__ = ["MAX_HANDLES", "Handles"]
 
@@ -42,20 +41,6 @@ MAX_HANDLE_NUMBER: Final = (1 << 28) - 1
 """The largest handle in the component model. Guests use 0 and negative numbers to mean no handle."""
 
 
-class SharedFiles(Protocol):
-    """A process's view of the files of a sandbox that has subprocesses."""
-
-    directories: Sequence[OpenDirectory]
-    is_root: bool
-    lists_mounts: bool
-
-    def mount_points(self, folder: Descriptor) -> Mapping[bytes, Stat]:
-        """Return the entries that the process sees in a folder, in addition to its own."""
-
-    def redirect(self, arguments: tuple[object, ...]) -> tuple[object, ...] | None:
-        """Return other arguments for a failed call, if its path leads to another mount or to a descriptor."""
-
-
 class Handles:
     """A table of the host objects that implement a process's resources, keyed by resource number.
 
@@ -64,7 +49,7 @@ class Handles:
         tree: The process's in-memory files; None until it first accesses a file.
         lock: Guards `files` and `tree`. All processes of a sandbox have the same.
         user: The process's identity in `files` and `tree`.
-        shared: None until the sandbox has subprocesses, or the process lists mount points.
+        view: Resolves its paths over `files` and `tree`; None while it has no tree.
         snippet_input: See `wasi2/snippet_input.py`.
         loopback: The ports of the sandbox whose root this process is; None until they are needed.
         socket_events: The changes to its sockets on the loopback; None until it has one.
@@ -87,12 +72,12 @@ class Handles:
         "memory",
         "on_files",
         "on_result",
-        "shared",
         "snippet_input",
         "socket_events",
         "tree",
         "upload",
         "user",
+        "view",
     )
 
     def __init__(self, memory: HostMemory, files: FileStore | None = None) -> None:
@@ -100,7 +85,7 @@ class Handles:
         self.files = files
         self.lock = threading.RLock() if files is None else files.lock
         self.user = FileUser()
-        self.shared: SharedFiles | None = None
+        self.view: PathView | None = None
         self.tree: FileTree | None = None
         self.on_files: Callable[[FileTree], object] | None = None
         self.on_result: Callable[[FileTree, bool], object] | None = None
@@ -203,8 +188,8 @@ class Handles:
                 self.report_files()
                 self.on_files = self.on_result = None
             # This object may outlive the run, and must not keep the files alive.
-            shared, tree, self.shared, self.tree = self.shared, self.tree, None, None
-            if shared is not None and not shared.is_root and tree is not None:
+            view, tree, self.view, self.tree = self.view, self.tree, None, None
+            if view is not None and not view.is_root and tree is not None:
                 tree.pipes.forget(self.user)
                 self.files = None
                 return
@@ -217,7 +202,9 @@ class Handles:
 def _close_resource(resource: Any) -> None:
     closing = getattr(resource, "drop", None)
     if closing is not None:
-        try:  # noqa: SIM105 - `suppress` would double the time
+        try:
             closing()
+        except FileError as error:  # dropping a resource has no result
+            defer_warning(0, f"closing a file has failed ({error.code}): its last writes may be lost")
         except OSError:
             pass

@@ -1,8 +1,9 @@
 """The files of a sandbox: an in-memory tree (`file_tree.py`), and granted directories (`file_store.py`).
 
 Both have one interface, to which `wasm/wasi2/` and `wasm/posix/` translate a guest's calls. `mounts.py`
-resolves a path over all of them. One function confines every path on disk (`confined_paths.py`), and
-`nested_grants.py` protects a read-only grant inside a writable one.
+resolves every path of a sandbox over all of them, and `granted_inputs.py` moves an input file into the grant
+that would hide it. One function confines every path on disk (`confined_paths.py`), and `nested_grants.py`
+protects a read-only grant inside a writable one.
 
 `open_files.py` has an open file of either kind, with its position, and `host_files.py` owns the host's
 descriptors. A Python guest's reads and writes arrive there from the streams of `wasm/wasi2/io.py`.

@@ -5,7 +5,8 @@ that call, or gives up because any rename on the machine has raced with a `..`.
 
 Invariants:
 
-1. A path that is absolute, or that leaves the folder at any step, fails with EPERM. So do links' targets.
+1. A path that is absolute, or that leaves the folder at any step, fails with EPERM. If a link's target
+   is the cause, it fails with ENOENT, whatever is there.
 2. Every other system call gets one name (`is_entry`) in a folder that was opened here, and follows no link.
 3. The walker never lets the kernel follow a link or open `..`. It returns to descriptors that it still holds,
    so no concurrent rename can lead it above the folder.
@@ -16,18 +17,20 @@ from __future__ import annotations
 import ctypes
 import errno
 import os
+import posixpath
+import re
 import struct
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
-from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError, file_error
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError, OutsideLinkError, file_error
 from wetware.wasm.files.tree_paths import MAX_LINKS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["encode_path", "is_entry", "open_beneath", "split_entry"]
+__all__ = ["encode_path", "escape_name", "is_entry", "open_beneath", "split_entry"]
 
 MAX_WALKED_DEPTH: Final = 200
 """The deepest folder that the walker enters. It holds a descriptor for each level."""
@@ -38,13 +41,28 @@ _RESOLVE_BENEATH: Final = 0x08
 _OPEN_HOW: Final = struct.Struct("=QQQ")  # the flags, the mode and the restrictions
 _WALKER_ERRNOS: Final = frozenset({errno.EAGAIN, errno.EINTR, errno.ENOSYS, errno.EPERM})
 """A container's filter refuses unknown calls with EPERM. If a file is the cause, the walker fails too."""
+_FIRST_ESCAPE: Final = 0x10FE00
+"""Plus a byte from 128 on, this is the private-use character that stands for the byte in a path."""
+_SURROGATE_BY_ESCAPE: Final = {_FIRST_ESCAPE + byte: 0xDC00 + byte for byte in range(0x80, 0x100)}
+_NEEDS_ESCAPES: Final = "[\udc80-\udcff\U0010fe80-\U0010feff]"
 _syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
+
+
+def escape_name(name: str) -> str:
+    """Return a file's name as valid Unicode, which WASI 0.2 requires. `encode_path` undoes this."""
+
+    def escapes(found: re.Match[str]) -> str:
+        return "".join(chr(_FIRST_ESCAPE + byte) for byte in found[0].encode(errors="surrogateescape"))
+
+    return re.sub(_NEEDS_ESCAPES, escapes, name)
 
 
 def encode_path(path: str) -> bytes:
     """Return a path for the kernel. Raises `FileError`."""
     if "\0" in path:  # the kernel would see only the part before it
         raise FileError(abi.EINVAL)
+    if not path.isascii():
+        path = path.translate(_SURROGATE_BY_ESCAPE)
     encoded = path.encode(errors="surrogateescape")
     if len(encoded) > MAX_PATH_BYTES:
         raise FileError(abi.ENAMETOOLONG)
@@ -81,15 +99,23 @@ def open_beneath(folder: int, path: bytes, flags: int) -> int:
         return opened
     code = ctypes.get_errno()
     if code not in _WALKER_ERRNOS:
-        raise FileError(abi.EPERM) if code == errno.EXDEV else file_error(OSError(code, ""))
+        raise _refusal(path) if code == errno.EXDEV else file_error(OSError(code, ""))
     folders = [folder]
     try:
         return _walk(folders, path, flags)
+    except OutsideLinkError:
+        raise _refusal(path) from None
     except OSError as error:
         raise file_error(error) from None
     finally:
         for each in folders[1:]:
             os.close(each)
+
+
+def _refusal(path: bytes) -> FileError:
+    """Return the error for a path that has left its folder (invariant 1)."""
+    leaves_by_itself = (posixpath.normpath(path) + b"/").startswith((b"/", b"../"))
+    return FileError(abi.EPERM) if leaves_by_itself else OutsideLinkError()
 
 
 def _walk(folders: list[int], path: bytes, flags: int) -> int:
@@ -103,7 +129,7 @@ def _walk(folders: list[int], path: bytes, flags: int) -> int:
         name = pending.pop()
         if name == b"..":
             if len(folders) == 1:
-                raise FileError(abi.EPERM)
+                raise OutsideLinkError
             os.close(folders.pop())
             name = b"."
         if name in (b"", b"."):
@@ -133,7 +159,7 @@ def _reversed_names(path: bytes) -> list[bytes]:
     if not path:
         raise FileError(abi.ENOENT)
     if path.startswith(b"/"):
-        raise FileError(abi.EPERM)
+        raise OutsideLinkError
     names = [name for name in path.split(b"/") if name]
     if path.endswith(b"/"):
         names.append(b"")

@@ -8,7 +8,7 @@ Invariants:
 3. Every change by path passes `_changing`, and every change of metadata by descriptor `_check_changeable`.
 4. One call transfers at most `MAX_TRANSFER_BYTES`, or reads at most `MAX_LISTING_BYTES` bytes of directory
    entries.
-5. New names are UTF-8, because Python, results and saved sessions could not name other files.
+5. A guest spells new names in UTF-8. It can give other bytes only as the escapes of `escape_name`.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from wetware.wasm.files.file_types import (
     TRUNCATE,
     FileError,
     FileUser,
+    OutsideLinkError,
     as_file_error,
     file_error,
 )
@@ -158,9 +159,13 @@ class FileStore:
             ):
                 raise FileError(abi.EPERM)
 
+    def is_writable(self, root: int) -> bool:
+        """Return whether a directory was granted for writing."""
+        return self._file(root).grant.writable
+
     def check_writable(self, root: int, path: str) -> None:
         """Raise `FileError` unless the grants allow changes to the file at a path in a granted directory."""
-        if not self._file(root).grant.writable:
+        if not self.is_writable(root):
             raise FileError(abi.EROFS)
         if self._nested.protected:
             with self._changing(root, path, follow=True, content=True):
@@ -405,16 +410,14 @@ class FileStore:
             self.set_creation_mode(directory, 0o777, path)
 
     def read_link(self, directory: int, path: str) -> str:
+        """Return a link's text, even if that is a path of the host."""
         start = self._file(directory).descriptor
         encoded = encode_path(path)
         if path.endswith("/"):  # it can only name a folder
             stat_beneath(start, encoded, follow=True)
             raise FileError(abi.EINVAL)
         with _entry(start, encoded) as (folder, name):
-            target = os.readlink(name, dir_fd=folder)
-        if target.startswith(b"/"):  # it would reveal the host's paths
-            raise FileError(abi.EPERM)
-        return target.decode(errors="replace")
+            return os.readlink(name, dir_fd=folder).decode(errors="surrogateescape")
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         _check_new_name(new)
@@ -498,12 +501,17 @@ def _entry(start: int, path: bytes) -> Iterator[tuple[int, bytes]]:
 
 def _without_last_link(start: int, path: bytes) -> bytes:
     """Return a path to the same place whose last component is not a link."""
-    for _ in range(MAX_LINKS + 1):
-        with _entry(start, path) as (folder, name):
-            try:
-                target = os.readlink(name, dir_fd=folder)
-            except OSError:  # it is not a link, or its use will fail likewise
-                return path
+    for followed in range(MAX_LINKS + 1):
+        try:
+            with _entry(start, path) as (folder, name):
+                try:
+                    target = os.readlink(name, dir_fd=folder)
+                except OSError:  # it is not a link, or its use will fail likewise
+                    return path
+        except FileError as error:
+            if followed and error.number == abi.EPERM:
+                raise OutsideLinkError from None
+            raise
         path = target if target.startswith(b"/") else split_entry(path)[0] + target
     raise FileError(abi.ELOOP)
 

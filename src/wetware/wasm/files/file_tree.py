@@ -10,7 +10,8 @@ Invariants:
    is not listed, so a program that lists its folders finds only its own files.
 4. As on Unix, an unlinked file keeps its content while it is open.
 5. A standard folder such as `/mnt/data` is ordinary, but its parent is neither listed nor saved while unused.
-6. Subprocesses share the tree and its open files, so every caller holds `lock`.
+6. The folders above granted directories cannot be removed or moved, and are not listed while empty.
+7. Subprocesses share the tree and its open files, so every caller holds `lock`.
 """
 
 from __future__ import annotations
@@ -102,7 +103,7 @@ class FileTree(TreeLocks):
 
     __slots__ = (
         *("_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
-        *("_saved", "_standard", "roots", "user"),
+        *("_above_grants", "_grants", "_saved", "_standard", "roots", "user"),
     )
     device = IN_MEMORY_DEVICE
 
@@ -117,6 +118,8 @@ class FileTree(TreeLocks):
         self._next = _ROOT_FD + 1
         self.has_data_files = False
         self._standard: dict[str, Node | None] = {}  # with its parent, if that was made for it
+        self._grants: Sequence[str] = ()
+        self._above_grants: dict[Node, None] = {}  # each folder comes after its parent
         self._saved: FilesBuilder | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
@@ -158,6 +161,25 @@ class FileTree(TreeLocks):
             self._get_or_create(above, name, abi.FILETYPE_DIRECTORY)
             self._standard[path] = above[-1] if above[-1].inode > existing else None
         self.changed.possible = possible
+
+    def add_folders_above(self, grants: Iterable[str]) -> None:
+        """Create the folders above the paths of granted directories, now and after each `restore`."""
+        possible = self.changed.possible
+        self._grants = [*grants]
+        self._above_grants = {}
+        for path in self._grants:
+            with contextlib.suppress(FileError):  # see invariant 5 of `mounts.py`
+                self._above_grants |= dict.fromkeys(self._make_parents(path)[0][1:])
+        self.changed.possible = possible
+
+    def _unlisted_folders(self) -> set[Node]:
+        """Return the folders that exist only for invariants 5 and 6."""
+        unlisted = {nodes[0] for *_, nodes in self._unused_folders() if nodes}
+        for folder in reversed(self._above_grants):
+            is_mounted = not folder.name  # such as `/tmp`
+            if not is_mounted and all(each in unlisted for each in folder.content.values()):
+                unlisted.add(folder)
+        return unlisted
 
     def _unused_folders(self) -> Iterator[tuple[Node, str, tuple[Node, ...]]]:
         """Yield the entry of each standard folder's parent, with both nodes if they are as they were made."""
@@ -288,6 +310,7 @@ class FileTree(TreeLocks):
         self.changed.mark_all_unchanged()
         for path in self._standard:
             self.add_standard_folder(path)
+        self.add_folders_above(self._grants)
 
     def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:
         """Add an entry. `node` is given if it is a further name of a file."""
@@ -529,7 +552,8 @@ class FileTree(TreeLocks):
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
-        out, hidden = [], [nodes[0] for top, _, nodes in self._unused_folders() if top is folder and nodes]
+        out = []
+        hidden = self._unlisted_folders()
         for number, (name, node) in enumerate(folder.content.items(), cookie + 1):
             if node.space is folder.space and node not in hidden:
                 encoded = name.encode(errors="replace")
@@ -543,13 +567,14 @@ class FileTree(TreeLocks):
             if node is None:
                 self._storage.create(above, last, abi.FILETYPE_DIRECTORY, self.user.umask)
                 return
-            # Programs that create `/mnt/data` themselves do not expect it to exist.
+            # Programs that create `/mnt/data` or a grant's parent themselves do not expect it to exist.
             for standard, outer in self._standard.items():
                 is_inner = outer is not None and outer.content.get(standard.rpartition("/")[2]) is node
                 if is_inner and node.is_folder and not node.content:
                     self._standard[standard] = None
                     return
-            if not any(node in nodes for *_, nodes in self._unused_folders()):
+            is_unused = any(node in nodes for *_, nodes in self._unused_folders())
+            if not (is_unused or node in self._unlisted_folders()):
                 raise FileError(abi.EEXIST)
             return
         if node is None:
@@ -559,7 +584,7 @@ class FileTree(TreeLocks):
                 raise FileError(abi.EISDIR if node.is_folder else abi.ENOTDIR)
         elif not node.is_folder:
             raise FileError(abi.ENOTDIR)
-        elif node.content:
+        elif node.content or node in self._above_grants:
             raise FileError(abi.ENOTEMPTY)
         if not last or above[-1].space is not node.space:
             raise FileError(abi.EBUSY)
@@ -571,7 +596,7 @@ class FileTree(TreeLocks):
         there, last, replaced = self._find_entry(other, new)
         if node is None:
             raise FileError(abi.ENOENT)
-        if not name or not last:
+        if not name or not last or node in self._above_grants or replaced in self._above_grants:
             raise FileError(abi.EBUSY)
         if "/" in (path[-1:], new[-1:]) and not node.is_folder:
             raise FileError(abi.ENOTDIR)
@@ -628,6 +653,7 @@ class FileTree(TreeLocks):
     def free_files(self) -> None:
         """Free the files of a process that has ended."""
         self._top.content, self._standard, self._saved, self._storage.journal = {}, {}, None, None
+        self._above_grants = {}
         self.changed.clear()
 
 

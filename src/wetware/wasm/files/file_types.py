@@ -31,6 +31,7 @@ __all__ = [
     "WRITE_LOCK",
     "FileError",
     "FileUser",
+    "OutsideLinkError",
     "Stat",
     "as_file_error",
     "file_error",
@@ -121,6 +122,16 @@ class FileError(OSError):
         until the next full garbage collection.
         """
         return FileError(self.number)
+
+
+class OutsideLinkError(FileError):
+    """A path leads through a link out of its granted directory. Guests see the error of a dangling link."""
+
+    def __init__(self) -> None:
+        super().__init__(abi.ENOENT)
+
+    def copy(self) -> FileError:
+        return OutsideLinkError()
 
 
 def file_error(error: OSError | OverflowError) -> FileError:

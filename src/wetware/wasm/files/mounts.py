@@ -4,8 +4,11 @@ Invariants:
 
 1. This only selects a store and a path in it. The store confines that path, as it does a guest's.
 2. The deepest grant wins. What a granted directory lacks is looked up at the same path in the tree.
-3. A symbolic link in the tree can lead into a granted directory, but no link leads out of one.
+3. A symbolic link in the tree can lead into a granted directory. One that leaves such a directory counts as
+   dangling, and its target is never looked up.
 4. Until the sandbox creates a `/bin` of its own, lookups find a link to `/usr/bin` there.
+5. The folders above a grant are in the tree. If it is read-only or full, or has a file of such a name, an
+   empty stand-in takes the folder's place.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from wetware.wasm.files.file_nodes import (
     Node,
     OpenFile,
 )
-from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError
+from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError, OutsideLinkError
 from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS, is_command
 
 if TYPE_CHECKING:
@@ -36,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["MAX_PLAIN_CHARACTERS", "Mounts", "Place", "check_path", "check_permission"]
+__all__ = ["MAX_PLAIN_CHARACTERS", "Mounts", "Place", "check_path", "check_permission", "mount_path"]
 
 _DESCRIPTOR_FOLDER: Final[Node] = DEVICES.content["fd"]
 _FIRST_PARENT_INODE: Final = 1 << 39
@@ -82,6 +85,11 @@ class _Step(NamedTuple):
     grant: str | None
 
 
+def mount_path(guest: str) -> str:
+    """Return the absolute path of a granted directory, or "" for the root."""
+    return posixpath.normpath(f"/{guest.lstrip('/')}").rstrip("/")
+
+
 def check_path(path: str) -> None:
     """Raise `FileError` for a path or a link's target that no store can hold."""
     if not path or "\0" in path:
@@ -103,6 +111,7 @@ class Mounts:
     """The mounts of one sandbox. Callers hold its lock.
 
     Attributes:
+        tree: The files in memory.
         grants: The store's descriptor for each granted path, which is "" for the root.
         steps_taken: The cost of all lookups so far, in components of a path in memory.
     """
@@ -114,16 +123,17 @@ class Mounts:
         "_prefixes",
         "_separate_grants",
         "_store",
-        "_tree",
         "grants",
         "steps_taken",
+        "tree",
     )
 
     def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
-        self._tree, self._store = tree, store
+        self.tree, self._store = tree, store
         self.steps_taken = self._bin_folder = 0
-        paths = (posixpath.normpath(f"/{each.guest.lstrip('/')}").rstrip("/") for each in directories)
+        paths = (mount_path(each.guest) for each in directories)
         self.grants = {} if store is None else dict(zip(paths, store.roots, strict=True))
+        tree.add_folders_above(self.grants)
         # The folders above grants, each with the descriptor of its empty stand-in once that is needed.
         self._parents = {path[:at]: 0 for path in self.grants for at, char in enumerate(path) if char == "/"}
         self._prefixes = tuple(f"{path}/" for path in self.grants)
@@ -136,15 +146,16 @@ class Mounts:
         for path in sorted({*_LISTED_SYSTEM_PATHS, *self.grants, *self._parents} - {""}):
             self._points.setdefault(posixpath.dirname(path), []).append(path)
 
-    def locate(self, path: str, *, follow: bool, physical: bool = False) -> Place:
+    def locate(self, path: str, *, follow: bool, physical: bool = False, checks_modes: bool = True) -> Place:
         """Resolve a path. Raises `FileError`.
 
         Args:
             path: An absolute path.
             follow: Whether to follow a link in the last component.
             physical: Whether `Place.absolute` must be free of links also in granted directories.
+            checks_modes: Whether the folders in memory must be searchable.
         """
-        top = self._tree.get_open_file(self._tree.roots[0]).node
+        top = self.tree.get_open_file(self.tree.roots[0]).node
         if (place := self._locate_plain(top, path, physical=physical)) is not None:
             return place
         check_path(path)
@@ -158,7 +169,7 @@ class Mounts:
             if (name := pending.pop()) in (".", ".."):
                 del steps[max(1, len(steps) - (name == "..")) :]
                 continue
-            if steps[-1].grant is None:
+            if checks_modes and steps[-1].grant is None:
                 check_permission(steps[-1].node, stat.S_IXUSR)
             step, kind = self._enter(steps[-1], name, physical=physical)
             if (
@@ -224,11 +235,11 @@ class Mounts:
             return Place(self._store, self.grants[grant[:-1]], path[len(grant) :], path)
         if folder is _DESCRIPTOR_FOLDER or (node is not None and node.kind not in _PLAIN_TYPES):
             return None
-        return Place(self._tree, self._tree.roots[0], path[1:], path, node, folder)
+        return Place(self.tree, self.tree.roots[0], path[1:], path, node, folder)
 
     def is_plain_folder(self, path: str) -> bool:
         """Return whether no mount affects the paths below a folder, so that its store can resolve them."""
-        top = self._tree.get_open_file(self._tree.roots[0]).node
+        top = self.tree.get_open_file(self.tree.roots[0]).node
         return path not in self._points and self._locate_plain(top, f"{path}/x", physical=False) is not None
 
     def existing(self, place: Place, *, follow: bool) -> Place:
@@ -238,7 +249,23 @@ class Mounts:
         if follow:
             return self.locate("/usr/bin", follow=True)
         self._bin_folder = self._bin_folder or self._stand_in(_BIN_LINK.inode - 1, {"bin": _BIN_LINK})
-        return Place(self._tree, self._bin_folder, "bin", place.absolute)
+        return Place(self.tree, self._bin_folder, "bin", place.absolute)
+
+    def grant_above(self, path: str) -> str | None:
+        """Return the path of the deepest grant at or above a normalized, absolute path, if there is one."""
+        return max((each for each in self.grants if f"{path}/".startswith(f"{each}/")), key=len, default=None)
+
+    def place_on_disk(self, place: Place) -> Place | None:
+        """Return the place in a writable grant that has the path of a place in memory, if there is one."""
+        if self._store is None or place.folder is None or (grant := self.grant_above(place.absolute)) is None:
+            return None
+        space = (place.node or place.folder).space
+        if not space.writable or (not grant and space is not self.tree.storage_space_containing(".")):
+            return None  # it is in another mount, such as `/tmp`
+        if not self._store.is_writable(self.grants[grant]):
+            return None
+        self._store.user = self.tree.user
+        return Place(self._store, self.grants[grant], place.absolute[len(grant) + 1 :], place.absolute)
 
     def points_in(self, folder: str) -> dict[bytes, Stat]:
         """Return an in-memory folder's mount points, and its folders that lead to a grant, by name."""
@@ -255,15 +282,15 @@ class Mounts:
         for path in self._points:
             with contextlib.suppress(FileError):
                 place = self.locate(path, follow=False)
-                if place.files is self._tree and node is (
-                    place.node or self._tree.get_open_file(place.directory).node
+                if place.files is self.tree and node is (
+                    place.node or self.tree.get_open_file(place.directory).node
                 ):
                     return path
         return ""
 
     def _stand_in(self, inode: int, content: dict[str, Node]) -> int:
         folder = Node(SYSTEM_FILES_SPACE, inode, abi.FILETYPE_DIRECTORY, content, PROGRAM_MTIME_NS)
-        return self._tree.add_open_file(OpenFile(folder, []))
+        return self.tree.add_open_file(OpenFile(folder, []))
 
     def _enter(self, folder: _Step, name: str, *, physical: bool) -> tuple[_Step, int | None]:
         """Return a folder's entry and its type: None if it is missing, unknown if it was not looked up."""
@@ -272,11 +299,15 @@ class Mounts:
         if path in self.grants:
             return _Step(path, node, path), abi.FILETYPE_DIRECTORY
         is_parent = path in self._parents
+        if is_parent and node is not None and node.kind == abi.FILETYPE_REGULAR:
+            node = None
         if folder.grant is not None:
             step, has_other = _Step(path, node, folder.grant), node is not None or is_parent
             if not (physical or has_other):
                 return step, abi.FILETYPE_UNKNOWN
-            if (kind := self._type_on_disk(step, follow=False)) is not None or not has_other:
+            # An input was placed by the spelling of its path, so the links on that path stay unresolved.
+            kind = self._type_on_disk(step, follow=node is not None and not physical)
+            if kind is not None or not has_other:
                 return step, kind
         return _Step(path, node, None), node.kind if node else abi.FILETYPE_DIRECTORY if is_parent else None
 
@@ -290,13 +321,20 @@ class Mounts:
         return None
 
     def _target_of(self, step: _Step) -> str:
-        if step.grant is not None:
-            self._type_on_disk(step, follow=True)  # this fails for a link that leaves the directory
         place = self._place(step)
-        return place.files.read_link(place.directory, place.path)
+        target = place.files.read_link(place.directory, place.path)
+        if step.grant is not None:
+            if target.startswith("/"):
+                raise OutsideLinkError
+            try:
+                place.files.stat_at(place.directory, 1, place.path)
+            except FileError as error:
+                if isinstance(error, OutsideLinkError) or error.number != abi.ENOENT:
+                    raise
+        return target
 
     def _place(self, step: _Step, suffix: str = "") -> Place:
-        tree, path = self._tree, step.path
+        tree, path = self.tree, step.path
         if step.grant is not None and self._store is not None:
             self.steps_taken += _STEPS_PER_DISK_LOOKUP
             inside = path[len(step.grant) + 1 :] or "."

@@ -30,7 +30,8 @@ class Descriptor:
     """An open file or directory.
 
     Attributes:
-        behind: For a granted directory, the descriptor of the same path in the in-memory tree, if any.
+        path: For a Python process's folder, the absolute path at which it was opened, or "" if unknown.
+        partly_written: The bytes that the last failed `write_whole` has written before its error.
         failed: The error of a failed stream, which is kept until `sync` reports it.
         blocking: Whether reading from or writing to a pipe blocks. libc ignores `O_NONBLOCK` for everything
             but sockets.
@@ -40,13 +41,24 @@ class Descriptor:
             would overwrite the wrong bytes.
     """
 
-    __slots__ = ("_users", "behind", "blocking", "cursor", "failed", "files", "flags", "number")
+    __slots__ = (
+        "_users",
+        "blocking",
+        "cursor",
+        "failed",
+        "files",
+        "flags",
+        "number",
+        "partly_written",
+        "path",
+    )
 
     def __init__(self, files: FileStore | FileTree, number: int, flags: frozenset[str]) -> None:
         self.files = files
         self.number = number
         self.flags = flags
-        self.behind: Descriptor | None = None
+        self.path = ""
+        self.partly_written = 0
         self.failed: FileError | None = None
         self.blocking = True
         self.cursor: Cursor | None = None
@@ -56,6 +68,12 @@ class Descriptor:
     def is_root(self) -> bool:
         """Whether this is a preopened descriptor."""
         return self.number in self.files.roots
+
+    @property
+    def is_folder(self) -> bool:
+        if isinstance(self.files, FileTree):
+            return self.files.get_open_file(self.number).node.is_folder
+        return self.number in self.files.folders
 
     @property
     def standard_number(self) -> int | None:
@@ -76,20 +94,28 @@ class Descriptor:
             cursor.offset += len(content)
         return content
 
-    def write_next(self, cursor: Cursor | None, content: bytes) -> int:
-        """Like `read_next`, but write, and return the number of bytes written. Without a position, append."""
+    def write_whole(self, cursor: Cursor | None, content: bytes) -> None:
+        """Like `read_next`, but write all bytes, as a stream must. Without a position, append.
+
+        A stream's error has no count, so the position stays before the bytes that were written. The guest
+        can ask for `partly_written`, and move it.
+        """
         files = self.files
+        moved = cursor or self.cursor or Cursor()
+        done = 0
         with files.lock:
             try:
-                if cursor is not None:
-                    taken = files.write(self.number, content, cursor.offset)
-                    cursor.offset += taken
-                elif (taken := files.append(self.number, content)) and self.cursor is not None:
-                    self.cursor.offset = files.stat(self.number).size
+                while done < len(content):
+                    if cursor is not None:
+                        done += files.write(self.number, content[done:], cursor.offset + done)
+                    else:
+                        done += files.append(self.number, content[done:])
+                        moved.offset = files.stat(self.number).size - done
             except FileError as error:
                 self.failed = error.copy()
+                self.partly_written = done
                 raise
-        return taken
+            moved.offset += done
 
     def seek(self, offset: int, whence: int) -> int:
         """Move `cursor` as `lseek` does. Raises `FileError`."""
@@ -131,8 +157,6 @@ class Descriptor:
 
     def _close(self) -> None:
         self.files.close(self.number)
-        if self.behind is not None:
-            self.behind.drop()
 
 
 class _DuplicatedDescriptor(Descriptor):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
@@ -92,7 +93,7 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
 
     Each of the two is passed together with its parent folders.
     """
-    if node in there:
+    if node.is_folder and _contains(node, there):
         raise FileError(abi.EINVAL)
     if replaced is None:
         return
@@ -100,6 +101,14 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
         raise FileError(abi.EISDIR if replaced.is_folder else abi.ENOTDIR)
     if replaced.is_folder and replaced.content:
         raise FileError(abi.ENOTEMPTY)
+
+
+def _contains(folder: Node, chain: list[Node]) -> bool:
+    """Return whether a folder is, or has below it, the last of a path's folders."""
+    # A descriptor remembers the folders that were above it when it was opened. They may have moved since.
+    if all(inner.folder_inode == outer.inode for outer, inner in pairwise(chain) if inner.name):
+        return folder in chain
+    return folder is chain[-1] or any(each is chain[-1] for _, each in walk("", folder))
 
 
 def walk(

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import EINTR, FileError
 from wetware.wasm.files.open_files import Descriptor
-from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import describe
 from wetware.wasm.posix.host_streams import HostStream
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi2.descriptors import ForeignDescriptor, file_input_stream, file_output_stream
 from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2.path_view import PathView
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,7 +46,7 @@ def share_files(caller: Caller, files: ProcessFiles) -> None:
     assert handles.tree is handles.files is None
     handles.lock, handles.tree, handles.files = sandbox.lock, sandbox.tree, sandbox.store
     handles.user = files.user
-    handles.shared = ComponentView(sandbox.tree, sandbox.mounts, sandbox.directories, is_root=False)
+    handles.view = PathView(sandbox.mounts, sandbox.directories, is_root=False)
 
 
 def description_of(sandbox: SandboxFiles, descriptor: Descriptor) -> Description:
@@ -79,7 +79,7 @@ def descriptor_of(caller: Caller, description: Description, number: int | None =
         handles.tree.pipes.unwatched.discard(description.node)
         descriptor = _InheritedDescriptor(description.retain(), caller, number)
         if number is not None:
-            handles.shared.inherited[number] = descriptor
+            handles.view.inherited[number] = descriptor
         if number == 0:  # for `/dev/stdin`
             caller.inputs[0].close()
             caller.inputs[0] = DescriptionInput(description)
@@ -96,7 +96,7 @@ class _InheritedDescriptor(ForeignDescriptor):
         original = description.descriptor
         super().__init__(original.files, original.number, original.flags)
         self.cursor, self.blocking = original.cursor, description.blocking
-        self.description, self._view, self._name = description, caller.handles.shared, name
+        self.description, self._view, self._name = description, caller.handles.view, name
         self._caller = caller
 
     def input_stream(self, offset: int) -> InputStream:

@@ -65,7 +65,7 @@ class Description:
         node: Its node, if it is in memory.
         is_plain: Whether it is a folder for which `Mounts.is_plain_folder` holds; None until that is needed.
         syncs_writes: Whether each write waits for the disk.
-        close_errno: The error with which its last reference was dropped, such as that of a delayed write, or 0.
+        close_errno: The error of closing it, such as that of a delayed write, or 0.
     """
 
     __slots__ = (

@@ -106,6 +106,7 @@ def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) ->
     kind = abi.FILETYPE_REGULAR
     with contextlib.suppress(FileError):  # `open` reports it, or creates the file
         kind = files.stat(path).filetype
+        flags |= CREATE if write else 0  # an input then moves into its grant, whichever request changes it
     if kind != abi.FILETYPE_REGULAR:
         raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)
     return files.open(path, flags, read=not write, write=write)

@@ -9,7 +9,6 @@ The owner's permission bits apply. They are not a boundary, because every proces
 from __future__ import annotations
 
 import stat
-from itertools import accumulate
 from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.wasm.common import abi
@@ -24,6 +23,7 @@ from wetware.wasm.files.file_types import (
     FileUser,
     Stat,
 )
+from wetware.wasm.files.granted_inputs import place_for_file, place_for_folder
 from wetware.wasm.files.listing import entries
 from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.files.open_files import Descriptor
@@ -115,12 +115,14 @@ class ProcessFiles(DescriptorTable):
         folder.descriptor.files.user = self.user
         return folder
 
-    def _prepare_creation(self, place: Place) -> None:
-        check_permission(place.folder, stat.S_IWUSR)
-        if place.folder is None and place.files is self.sandbox.tree:  # it exists only as a grant's parent
-            for parent in accumulate(f"{name}/" for name in place.path.rstrip("/").split("/")[:-1]):
-                if not _exists(place._replace(path=parent)):
-                    place.files.create_or_remove("path_create_directory", place.directory, parent)
+    def _in_one_store(self, source: Place, target: Place) -> tuple[Place, Place]:
+        """Return the two places of a rename or a link, which may move an input into its grant."""
+        if source.files is not target.files:
+            source = place_for_file(self.sandbox.mounts, source)
+            target = place_for_file(self.sandbox.mounts, target)
+        if source.files is not target.files:
+            raise FileError(abi.EXDEV)
+        return source, target
 
     def _named_description(self, number: int) -> Description:
         if number not in self._table:
@@ -152,13 +154,15 @@ class ProcessFiles(DescriptorTable):
                 new.append, new.blocking = append, blocking
                 return new
             place = (self._locate if oflags & CREATE else self._find)(path, at, follow=follow)
+            if oflags & CREATE and not exclusive:
+                place = place_for_file(self.sandbox.mounts, place)
             files, directory, inside, absolute, node, _, named = place
             if named is not None:
                 if oflags & DIRECTORY and self._named_description(named).filetype != abi.FILETYPE_DIRECTORY:
                     raise FileError(abi.ENOTDIR)
                 return self._named_description(named).retain()
             if node is None and oflags & CREATE:
-                self._prepare_creation(place)
+                check_permission(place.folder, stat.S_IWUSR)
             elif not exclusive:
                 check_permission(node, stat.S_IRUSR * read | stat.S_IWUSR * bool(write or oflags & TRUNCATE))
             number = files.open(directory, follow, inside, oflags, read=read, write=write)
@@ -285,9 +289,9 @@ class ProcessFiles(DescriptorTable):
 
     def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
         with self.sandbox.lock:
-            place = self._locate(path, at)
+            place = place_for_folder(self.sandbox.mounts, self._locate(path, at))
             try:
-                self._prepare_creation(place)
+                check_permission(place.folder, stat.S_IWUSR)
                 place.files.create_or_remove("path_create_directory", place.directory, place.path)
             except FileError as error:
                 # `mkdir -p` must be able to pass through a read-only grant.
@@ -318,10 +322,10 @@ class ProcessFiles(DescriptorTable):
         with self.sandbox.lock:
             # Linux reports a bad folder of the source before one of the target.
             source, target = self._locate(old, at, physical=".." in new), self._locate(new, new_at)
-            _check_same_store(source, target)
+            source, target = self._in_one_store(source, target)
             if source.node is not None:
                 check_permission(source.folder, stat.S_IWUSR)
-                self._prepare_creation(target)
+                check_permission(target.folder, stat.S_IWUSR)
             source.files.rename(source.directory, source.path, target.directory, target.path)
 
     def link(
@@ -330,7 +334,7 @@ class ProcessFiles(DescriptorTable):
         with self.sandbox.lock:
             self.stat(old, at=at, follow=follow)  # Linux reports a missing source first
             source = self._locate(old, at, follow=follow, physical=follow)
-            _check_same_store(source, target := self._locate_new(new, new_at))
+            source, target = self._in_one_store(source, self._locate_new(new, new_at))
             source.files.link(source.directory, 0, source.path, target.directory, target.path)
 
     def symlink(self, target: str, path: str, *, at: int | None = None) -> None:
@@ -346,7 +350,7 @@ class ProcessFiles(DescriptorTable):
             _type_of(place)
             raise FileError(abi.EEXIST)
         if place.node is None:
-            self._prepare_creation(place)
+            check_permission(place.folder, stat.S_IWUSR)
         return place
 
 
@@ -360,8 +364,3 @@ def _exists(place: Place) -> bool:
     except FileError:
         return False
     return True
-
-
-def _check_same_store(one: Place, other: Place) -> None:
-    if one.files is not other.files:
-        raise FileError(abi.EXDEV)

@@ -9,10 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
-from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.memory.host_memory import HostMemory
-from wetware.wasm.posix.component_view import ComponentView
 from wetware.wasm.posix.descriptions import access_flags
 from wetware.wasm.posix.host_streams import HostStream, Waiters
 from wetware.wasm.posix.paged_listings import PagedListings
@@ -20,6 +18,7 @@ from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.mounts import Mounts
     from wetware.wasm.posix.descriptions import Description
     from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.streams.inputs import Input
@@ -51,15 +50,12 @@ class SandboxFiles:
         self.root, self.tree, self.lock = root, tree, tree.lock
         self.store: FileStore | None = root.handles.files
         self.directories = granted_directories(root)
-        self.mounts = Mounts(tree, self.store, self.directories)
+        self.mounts: Mounts = root.handles.view.mounts
         self.grants = [path or "/" for path in self.mounts.grants]
         self._memory, self._charged_files = HostMemory(root), 0
         self.listings = PagedListings(self._memory)
         self._waiters = Waiters(root)
-        view = ComponentView(tree, self.mounts, self.directories, is_root=True)
-        with self.lock:
-            view.lists_mounts = root.handles.shared is not None and root.handles.shared.lists_mounts
-            root.handles.shared = view
+        root.handles.view.is_shared = True
 
     def charge_open_files(self) -> bool:
         """Update the charge for open pipes and in-memory files, under the lock. Return False if refused."""

@@ -289,7 +289,7 @@ class Program:
         return None
 
     def precompile_helpers(self, fiber: Guest) -> None:
-        """Create the callbacks that a process needs now, so that starting it needs no new executable memory."""
+        """Create the callbacks that a process needs now, so that its start needs no executable memory."""
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         """Set up a process's new store, and start the first instantiation. Raises `LocalError`."""

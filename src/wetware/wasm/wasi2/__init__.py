@@ -4,6 +4,8 @@
 `io.py`, `filesystem.py`, `sockets.py` and `http/`. `guest.py`, `object_calls.py`, `processes.py`,
 `threads.py` and `file_control.py` have wetware's own functions for Python guests.
 
+`path_view.py` resolves a Python guest's paths as those of commands are.
+
 A guest reads and writes files through streams, which `filesystem.py` opens. So a write passes through
 `OutputStream` in `io.py`, which buffers it and reports its errors, then `descriptors.py`, and then
 `wasm/files/open_files.py`.

@@ -6,11 +6,14 @@ from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
+from wetware.wasm.files.confined_paths import escape_name
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.files.listing import DIRENT_HEADER
+from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2.path_view import PathView
 from wetware.wasm.wasi2.pipe_streams import PipeInput, PipeOutput
 
 if TYPE_CHECKING:
@@ -52,14 +55,17 @@ def tree_of(caller: Caller) -> FileTree | None:
     if tree is None:
         with handles.lock:  # the host may be starting a command in the sandbox
             if handles.tree is None and (new := caller.program.file_tree(caller)) is not None:
-                new.lock, handles.tree = handles.lock, new
+                new.lock = handles.lock
+                directories = granted_directories(caller)
+                handles.view = PathView(Mounts(new, handles.files, directories), directories, is_root=True)
+                handles.tree = new
             tree = handles.tree
     return tree
 
 
 def granted_directories(caller: Caller) -> Sequence[OpenDirectory]:
     """Return the directories of a process's file store, which for a subprocess are its sandbox's."""
-    holder = caller.handles.shared or caller.wasi
+    holder = caller.handles.view or caller.wasi
     return () if holder is None else holder.directories
 
 
@@ -85,7 +91,7 @@ def file_input_stream(descriptor: Descriptor, offset: int) -> InputStream:
         and (opened := files.get_open_file(descriptor.number)).node.kind == FILETYPE_FIFO
     ):
         return PipeInput(descriptor.add_reference(), files.pipes, opened)
-    if opened.node.is_folder if isinstance(files, FileTree) else descriptor.number in files.folders:
+    if descriptor.is_folder:
         raise FileError(abi.EISDIR)
     if "read" not in descriptor.flags and "write" in descriptor.flags:
         raise FileError(abi.EBADF)
@@ -141,7 +147,8 @@ class _FileOutput:
         self._cursor = cursor  # None means append
 
     def write(self, _waker: Waker, content: bytes) -> int | None:
-        return self._descriptor.write_next(self._cursor, content)
+        self._descriptor.write_whole(self._cursor, content)
+        return len(content)
 
     def writable(self, _waker: Waker) -> bool:
         return True
@@ -170,7 +177,7 @@ class Entries:
         self._complete = False
 
     def next(self) -> tuple[int, bytes, int, int] | None:
-        """Return the next entry's preview 1 type, its name, and its `Stat.device` and `Stat.number`."""
+        """Return the next entry's preview 1 type, its name in UTF-8, `Stat.device` and `Stat.number`."""
         while True:
             raw = self._raw
             while (begin := self._at + DIRENT_HEADER.size) <= len(raw):
@@ -182,6 +189,8 @@ class Entries:
                 name = raw[begin : self._at]
                 if self._mount_points and (mounted := self._mount_points.pop(name, None)):
                     return kind, name, mounted.device, mounted.number
+                if not (name.isascii() or isinstance(self._descriptor.files, FileTree)):
+                    name = escape_name(name.decode(errors="surrogateescape")).encode()
                 if name not in (b".", b".."):
                     return kind, name, self._descriptor.files.device, number
             self._raw = b""

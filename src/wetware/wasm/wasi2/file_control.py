@@ -30,7 +30,9 @@ from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import check_writable
+from wetware.wasm.wasi2.input_files import copy_input
 from wetware.wasm.wasi2.local_time import local_time
+from wetware.wasm.wasi2.path_view import resolved
 
 if TYPE_CHECKING:
     from wetware.wasm.runtime.caller import Caller
@@ -81,6 +83,9 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
     """Run a command, and return its reply. Raises `FileError`."""
     before, _, command = request.partition(COMMAND_PREFIX)
     path = before.removesuffix("/") or None
+    if path is not None:
+        creates = command.startswith("mkfifo ")
+        at, path = resolved(caller, at, path, "entry" if creates else "content", follow=not creates)
     files, number = at.files, at.number
     files.user = caller.handles.user
     match command.split(" ", 4):
@@ -119,12 +124,19 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             if is_shared_offset(offset):  # `pass_to_child` learns from this that the file is shared already
                 raise FileError(abi.EINVAL)
             return str(at.seek(int.from_bytes(offset.to_bytes(8), signed=True), whence))
+        case ["part", _, _]:
+            count = at.partly_written
+            at.partly_written = 0
+            return str(count)
+        case ["copy-input", *words]:
+            input_name, _, directory = " ".join(words).partition(COMMAND_PREFIX)
+            return copy_input(caller, input_name, directory) or _SUCCESS_REPLY
         case ["pass" | "offer" as name, *numbers]:
             return str(caller.subprocess_handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:
             files.lock_file(number, _parse_hex_number(kind, UNLOCKED))
         case ["list-mounts"]:
-            caller.subprocess_handler("list_mounts")(caller)
+            caller.handles.view.lists_mounts = True
         case ["blocking", value]:
             at.blocking = bool(_parse_hex_number(value, 1))
         case ["access"]:

@@ -5,7 +5,7 @@ Invariants:
 1. A descriptor is a number in one of the process's file stores, and stays open while the component holds it
    or a stream made from it. Granted directories are in one store (`file_store.py`). Some programs also have
    an in-memory tree (`Program.file_tree`, `file_tree.py`).
-2. A file that is missing from a granted directory is looked up at the same path in that tree.
+2. Every path passes `resolved` (`path_view.py`) before it reaches a store.
 3. A process with neither granted directories nor a tree has no descriptors.
 
 Source: `wasi:filesystem@0.2.9` (github.com/WebAssembly/WASI, `wasip2/filesystem`).
@@ -13,7 +13,6 @@ Source: `wasi:filesystem@0.2.9` (github.com/WebAssembly/WASI, `wasip2/filesystem
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import stat
 import struct
@@ -24,7 +23,8 @@ from blake3 import blake3
 
 from wetware.wasm.common import abi
 from wetware.wasm.common.bytes_as_text import bytes_of, text_of
-from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError, Stat
+from wetware.wasm.files.confined_paths import escape_name
+from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.tree_permissions import check_entry, check_open
 from wetware.wasm.runtime.typed_hostcall import ComponentFunction
@@ -39,6 +39,7 @@ from wetware.wasm.wasi2.descriptors import (
     tree_of,
 )
 from wetware.wasm.wasi2.io import OutputStream
+from wetware.wasm.wasi2.path_view import PATH_OF_OPEN_FILE, resolved
 from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
 
@@ -49,7 +50,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "FILESYSTEM_TYPES_FUNCTIONS",
-    "PATH_OF_OPEN_FILE",
     "PREOPENS",
     "TYPE_NUMBERS",
     "Descriptor",
@@ -58,8 +58,8 @@ __all__ = [
     "metadata_hash_value",
     "open_at",
     "read_link_at",
-    "retry_in_memory_tree",
     "stat_as_u64_values",
+    "stat_at",
     "sync",
     "tree_of",
     "unlink_file_at",
@@ -68,40 +68,19 @@ __all__ = [
 TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
-PATH_OF_OPEN_FILE: Final = "./."
-"""The special path, relative to an open file, that reopens it: for `/dev/fd`, and older sessions' `dup`."""
+_SYNC_FLAGS: Final = frozenset({"file-integrity-sync", "data-integrity-sync"})
 _NANOSECONDS_PER_SECOND: Final = 1_000_000_000
 _HASH_HALVES: Final = struct.Struct("<QQ")
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 
 # --- the functions; each returns a result with the error code of a failed file store call ---
-def retry_in_memory_tree(
-    attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
-) -> Any:
-    """Retry a call in the in-memory file tree, after the call found no such file in a granted directory.
-
-    In a sandbox with subprocesses, first retry it where their path resolution leads.
-    Raises `FileError` if the tree has no such file either, or if the first call failed for another reason.
-    """
-    shared = caller.handles.shared
-    if shared and error.code in ("no-entry", "not-permitted") and (other := shared.redirect(arguments)):
-        return attempt(caller, *other)
-    behind = [getattr(each, "behind", None) or each for each in arguments]
-    if error.code != "no-entry" or behind == [*arguments]:
-        raise error.copy()
-    return attempt(caller, *behind)
-
-
 def _function_with_error_code(attempt: Callable[..., Any]) -> ComponentFunction:
     @functools.wraps(attempt)
     def checked(caller: Caller, *arguments: Any) -> tuple[bool, Any]:
         try:
             with caller.handles.lock:
-                try:
-                    return True, attempt(caller, *arguments)
-                except FileError as error:
-                    return True, retry_in_memory_tree(attempt, caller, arguments, error)
+                return True, attempt(caller, *arguments)
         except FileError as error:
             return False, error.code
 
@@ -116,10 +95,7 @@ def _function_returning_u64s(attempt: Callable[..., tuple[int, ...]], count: int
     def checked(caller: Caller, *arguments: Any) -> tuple[int, ...]:
         try:
             with caller.handles.lock:
-                try:
-                    return 0, *attempt(caller, *arguments)
-                except FileError as error:
-                    return 0, *retry_in_memory_tree(attempt, caller, arguments, error)
+                return 0, *attempt(caller, *arguments)
         except FileError as error:
             return 1, FILE_ERROR.names.index(error.code), *rest
 
@@ -142,12 +118,19 @@ def open_at(
 ) -> Descriptor:
     """Perform `open-at`, given its first two sets of flags as bits. Raises `FileError`."""
     handles = caller.handles
-    files = at.files
-    files.user = handles.user
+    if file_control.is_command(caller, path):
+        at.files.user = handles.user
+        return file_control.open_descriptor_by_command(caller, at, path)
+    if not oflags & CREATE:
+        at, path = resolved(caller, at, path, "content", follow=bool(lookup))
+    elif oflags & EXCLUSIVE:
+        at, path = resolved(caller, at, path, "entry")
+    else:
+        at, path = resolved(caller, at, path, "file", follow=bool(lookup))
     if path == PATH_OF_OPEN_FILE and _get_type(caller, at) != "directory":
         return at.duplicate()
-    if file_control.is_command(caller, path):
-        return file_control.open_descriptor_by_command(caller, at, path)
+    files = at.files
+    files.user = handles.user
     read = "read" in wanted
     write = "write" in wanted
     if _has_permissions(caller):
@@ -155,14 +138,18 @@ def open_at(
     descriptor = Descriptor(
         files, files.open(at.number, lookup, path, oflags, read=read, write=write), wanted
     )
-    if handles.tree is not None:  # a Python program
+    if not wanted.isdisjoint(_SYNC_FLAGS):
+        files.sync_writes(descriptor.number)
+    if handles.view is not None:  # a Python program
         descriptor.cursor = Cursor()
+        if descriptor.is_folder:
+            handles.view.note_path(descriptor, at, path)
     return descriptor
 
 
 def _has_permissions(caller: Caller) -> bool:
     """Return whether the modes of in-memory files apply to a process (`files/tree_permissions.py`)."""
-    view = caller.handles.shared
+    view = caller.handles.view
     return view is not None and not view.is_root
 
 
@@ -247,30 +234,37 @@ def _set_times(_caller: Caller, descriptor: Descriptor, accessed: Any, modified:
 
 
 def _set_times_at(
-    _caller: Caller, at: Descriptor, path_flags: Any, path: str, accessed: Any, modified: Any
+    caller: Caller, at: Descriptor, path_flags: Any, path: str, accessed: Any, modified: Any
 ) -> None:
+    at, path = resolved(caller, at, path, "content", follow=bool(_lookup_flag_bits(path_flags)))
     at.files.set_times_at(
         at.number, _lookup_flag_bits(path_flags), path, *_timestamps_and_flags(accessed, modified)
     )
 
 
 def _read_directory(caller: Caller, descriptor: Descriptor) -> Entries:
-    mount_points = shared.mount_points(descriptor) if (shared := caller.handles.shared) else None
+    mount_points = view.mount_points(descriptor) if (view := caller.handles.view) else None
     return Entries(descriptor.add_reference(), caller.handles.memory, mount_points)
 
 
 def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:
     if (entry := entries.next()) is None:
         return None
-    return TYPE_NAMES.get(entry[0], "unknown"), entry[1].decode(errors="replace")
+    return TYPE_NAMES.get(entry[0], "unknown"), entry[1].decode()
 
 
 def _stat(_caller: Caller, descriptor: Descriptor) -> tuple[Any, ...]:
     return _stat_fields(descriptor.files.stat(descriptor.number))
 
 
-def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[Any, ...]:
-    return _stat_fields(at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
+def stat_at(caller: Caller, at: Descriptor, lookup: int, path: str) -> Stat:
+    """Return the metadata of the file at a path. Raises `FileError`."""
+    at, path = resolved(caller, at, path, "content", follow=bool(lookup))
+    return at.files.stat_at(at.number, lookup, path)
+
+
+def _stat_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[Any, ...]:
+    return _stat_fields(stat_at(caller, at, _lookup_flag_bits(path_flags), path))
 
 
 def _time_of(time: int) -> tuple[int, int]:
@@ -313,8 +307,8 @@ def _stat_returning_u64s(_caller: Caller, descriptor: Descriptor) -> tuple[int, 
     return stat_as_u64_values(descriptor.files.stat(descriptor.number))
 
 
-def _stat_at_returning_u64s(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
-    return stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
+def _stat_at_returning_u64s(caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
+    return stat_as_u64_values(stat_at(caller, at, path_flags & 1, path))
 
 
 def metadata_hash_value(caller: Caller, found: Stat) -> tuple[int, int]:
@@ -336,10 +330,10 @@ def _metadata_hash_at_returning_u64s(
     caller: Caller, at: Descriptor, path_flags: int, path: str
 ) -> tuple[int, int]:
     try:
-        return metadata_hash_value(caller, at.files.stat_at(at.number, path_flags & 1, path))
+        return metadata_hash_value(caller, stat_at(caller, at, path_flags & 1, path))
     except FileError as error:
         # libc's `readdir` asks for each entry, and a failure would fail the whole listing. The entry may have
-        # been removed since, or its name is not UTF-8. libc's `lstat` also asks for the status, which fails.
+        # been removed since. libc's `lstat` also asks for the status, which fails.
         if error.number != abi.ENOENT or path_flags & 1:
             raise
         return int.from_bytes(blake3(path.encode()).digest(length=8), "little"), 0
@@ -350,7 +344,7 @@ def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
 
 
 def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return metadata_hash_value(caller, at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path))
+    return metadata_hash_value(caller, stat_at(caller, at, _lookup_flag_bits(path_flags), path))
 
 
 def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
@@ -363,36 +357,50 @@ def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) ->
         return False
 
 
-def _path_operation_handler(name: str) -> Callable[..., None]:
-    def attempt(caller: Caller, at: Descriptor, path: str) -> None:
-        at.files.user = caller.handles.user
-        _check_entry(caller, at, path, exists=name != "path_create_directory")
-        at.files.create_or_remove(name, at.number, path)
-
-    return attempt
+def _create_directory_at(caller: Caller, at: Descriptor, path: str) -> None:
+    at, path = resolved(caller, at, path, "folder")
+    at.files.user = caller.handles.user
+    _check_entry(caller, at, path, exists=False)
+    at.files.create_or_remove("path_create_directory", at.number, path)
 
 
-def _check_same_store(one: Descriptor, other: Descriptor) -> None:
-    """Raise `FileError` unless both descriptors belong to the same file store."""
-    if one.files is not other.files:
-        raise FileError(abi.EXDEV)
+def _remove(name: str, caller: Caller, at: Descriptor, path: str) -> None:
+    at, path = resolved(caller, at, path, "entry")
+    _check_entry(caller, at, path, exists=True)
+    at.files.create_or_remove(name, at.number, path)
+
+
+def _remove_directory_at(caller: Caller, at: Descriptor, path: str) -> None:
+    _remove("path_remove_directory", caller, at, path)
 
 
 def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
     """Perform `unlink-file-at`. Raises `FileError`."""
-    _check_entry(caller, at, path, exists=True)
-    at.files.create_or_remove("path_unlink_file", at.number, path)
+    _remove("path_unlink_file", caller, at, path)
+
+
+def _in_one_store(
+    caller: Caller, old: tuple[Descriptor, str], new: tuple[Descriptor, str], *, follow: bool = False
+) -> tuple[Descriptor, str, Descriptor, str]:
+    """Resolve the two paths of a rename or a link, which may move an input. Raises `FileError`."""
+    for purpose in "entry", "file":
+        source = resolved(caller, *old, purpose, follow=follow)
+        target = resolved(caller, *new, purpose)
+        if source[0].files is target[0].files:
+            return *source, *target
+    raise FileError(abi.EXDEV)
 
 
 def _link_at(caller: Caller, at: Descriptor, path_flags: Any, path: str, other: Descriptor, new: str) -> None:
-    _check_same_store(at, other)
-    at.files.stat_at(at.number, _lookup_flag_bits(path_flags), path)  # Linux reports a missing source first
+    lookup = _lookup_flag_bits(path_flags)
+    stat_at(caller, at, lookup, path)  # Linux reports a missing source first
+    at, path, other, new = _in_one_store(caller, (at, path), (other, new), follow=bool(lookup))
     _check_entry(caller, other, new, exists=False)
-    at.files.link(at.number, _lookup_flag_bits(path_flags), path, other.number, new)
+    at.files.link(at.number, lookup, path, other.number, new)
 
 
 def _rename_at(caller: Caller, at: Descriptor, path: str, other: Descriptor, new: str) -> None:
-    _check_same_store(at, other)
+    at, path, other, new = _in_one_store(caller, (at, path), (other, new))
     _check_entry(caller, at, path, exists=True)
     _check_entry(caller, other, new, exists=None)
     at.files.rename(at.number, path, other.number, new)
@@ -402,10 +410,13 @@ def read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
     """Perform `readlink-at`, or the command in its path (`file_control.py`). Raises `FileError`."""
     if file_control.is_command(caller, path):
         return file_control.run_command(caller, at, path)
-    return at.files.read_link(at.number, path)
+    at, path = resolved(caller, at, path, "content")
+    target = at.files.read_link(at.number, path)
+    return escape_name(target) if at.files is caller.handles.files else target
 
 
 def _symlink_at(caller: Caller, at: Descriptor, target: str, path: str) -> None:
+    at, path = resolved(caller, at, path, "entry")
     _check_entry(caller, at, path, exists=False)
     at.files.symlink(target, at.number, path)
 
@@ -420,12 +431,7 @@ def _preopened_directories(caller: Caller) -> list[tuple[Descriptor, str]]:
     found = []
     if files is not None:
         for number, directory in zip(files.roots, granted_directories(caller), strict=True):
-            descriptor = Descriptor(files, number, _directory_rights(directory.writable))
-            if tree is not None:
-                with tree.lock, contextlib.suppress(FileError):
-                    behind = tree.open(tree.roots[0], 1, directory.guest, 0, read=True, write=False)
-                    descriptor.behind = Descriptor(tree, behind, descriptor.flags)
-            found.append((descriptor, directory.guest))
+            found.append((Descriptor(files, number, _directory_rights(directory.writable)), directory.guest))
     granted = {place.strip("/.") for _, place in found}
     if tree is not None and "" not in granted:
         for number, (place, writable) in zip(tree.roots, tree.places, strict=True):
@@ -463,18 +469,14 @@ FILESYSTEM_TYPES_FUNCTIONS: Final = {
     "[method]descriptor.write": _function_with_error_code(_write),
     "[method]descriptor.read-directory": _function_with_error_code(_read_directory),
     "[method]descriptor.sync": _function_with_error_code(sync),
-    "[method]descriptor.create-directory-at": _function_with_error_code(
-        _path_operation_handler("path_create_directory")
-    ),
+    "[method]descriptor.create-directory-at": _function_with_error_code(_create_directory_at),
     "[method]descriptor.stat": _function_with_error_code(_stat),
     "[method]descriptor.stat-at": _function_with_error_code(_stat_at),
     "[method]descriptor.set-times-at": _function_with_error_code(_set_times_at),
     "[method]descriptor.link-at": _function_with_error_code(_link_at),
     "[method]descriptor.open-at": _function_with_error_code(_open_at),
     "[method]descriptor.readlink-at": _function_with_error_code(read_link_at),
-    "[method]descriptor.remove-directory-at": _function_with_error_code(
-        _path_operation_handler("path_remove_directory")
-    ),
+    "[method]descriptor.remove-directory-at": _function_with_error_code(_remove_directory_at),
     "[method]descriptor.rename-at": _function_with_error_code(_rename_at),
     "[method]descriptor.symlink-at": _function_with_error_code(_symlink_at),
     "[method]descriptor.unlink-file-at": _function_with_error_code(unlink_file_at),

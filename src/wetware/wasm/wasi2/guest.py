@@ -252,7 +252,7 @@ def _module_bytecode(caller: Caller, path: str) -> str | Blocked:
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
     # The reply must wait for the files of its request to be reported, even if the snippet opened none.
-    by_others = handles.shared is not None or (
+    by_others = (handles.view is not None and handles.view.is_shared) or (
         handles.on_files is not None and handles.tree is not None and handles.tree.changed.possible
     )
     if not by_others and not handles.has_ever_held_a_resource:
@@ -395,7 +395,7 @@ def _file_function(attempt: Callable[..., object], *, root_only: bool = True) ->
 
     def locked(caller: Caller, *arguments: object) -> object:
         handles = caller.handles
-        if root_only and handles.shared is not None and not handles.shared.is_root:
+        if root_only and handles.view is not None and not handles.view.is_root:
             raise trap("a subprocess cannot receive, return or save the files of its sandbox")
         with handles.lock:
             return attempt(caller, *arguments)

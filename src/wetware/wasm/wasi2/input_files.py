@@ -4,25 +4,26 @@ Invariants:
 
 1. A file is charged before it is read. After a refusal, the rest is read and discarded.
 2. The files appear together, once the last byte has arrived, or not at all.
+3. Their names start at `/`. Only the guest knows its working directory, and asks for copies there.
 """
 
 from __future__ import annotations
 
-import contextlib
 import posixpath
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
 from wetware.wasm.common import abi
-from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks
+from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks, copy_range
 from wetware.wasm.common.traps import trap
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
-from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError
-from wetware.wasm.files.mounts import Mounts
+from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError, FileUser
+from wetware.wasm.files.mounts import check_path, mount_path
+from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import ENTRY_BYTES
 from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
-from wetware.wasm.wasi2.descriptors import granted_directories, tree_of
+from wetware.wasm.wasi2.descriptors import tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.wasm.files.file_tree import FileTree
     from wetware.wasm.runtime.caller import Caller
 
-__all__ = ["put_file", "receive_files"]
+__all__ = ["copy_input", "put_file", "receive_files"]
 
 MAX_FILES: Final = 1 << 20
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
@@ -65,6 +66,24 @@ def receive_files(caller: Caller, count: int, may_refuse: bool) -> str | Blocked
 def put_file(caller: Caller, path: str, content: bytes) -> None:
     """Create one file, for an interpreter or a client that has no uploads."""
     _end_if_refused(_add_files(caller, [_initial_file(path, Chunks(content))]))
+
+
+def copy_input(caller: Caller, name: str, directory: str) -> str:
+    """Copy an input into a working directory, and return "" or why that is impossible. Raises `FileError`.
+
+    A link would not do: earlier programs copy or move `/NAME` there themselves.
+    """
+    tree: FileTree = caller.handles.tree
+    node = resolve(tree.get_open_file(tree.roots[0]), name, follow=False)[2]
+    is_input = node is not None and node.kind == abi.FILETYPE_REGULAR and node.space.writable
+    if node is None or not is_input or node.data_only or not caller.handles.view.is_root:
+        raise FileError(abi.EINVAL)
+    check_path(path := f"{directory}/{name}")
+    content = Chunks()
+    for at in range(0, node.size, CHUNK_BYTES):  # whole chunks are shared, until one of the files changes
+        content.write(at, copy_range(node.content, at, at + CHUNK_BYTES))
+    refusal = _add_files(caller, [_initial_file(path, content)])
+    return f"a copy would exceed the limit `{refusal}`" if refusal in _LIMIT_BY_ERRNO.values() else refusal
 
 
 def _end_if_refused(refusal: str) -> None:
@@ -124,19 +143,22 @@ def _initial_file(path: str, content: Chunks) -> InitialFile:
     )
 
 
-def _first_hidden(caller: Caller, tree: FileTree, files: Sequence[InitialFile]) -> str | None:
+def _first_hidden(caller: Caller, files: Sequence[InitialFile]) -> str | None:
     """Return the path of a file in whose place the program would read something else from a grant."""
     store = caller.handles.files
     if store is None:
         return None
-    grants = Mounts(tree, store, granted_directories(caller)).grants
-    deepest_first = sorted(grants, key=len, reverse=True)
+    mounts = caller.handles.view.mounts
+    store.user = FileUser()  # or closing a file would release the process's record locks on it
     for path, content, is_data in files:
-        absolute = posixpath.normpath(f"/{path.lstrip('/')}")
-        grant = next((each for each in deepest_first if f"{absolute}/".startswith(f"{each}/")), None)
+        absolute = mount_path(path)
+        grant = mounts.grant_above(absolute)
         if grant is not None and not is_data:  # a queue's directories are meant to hide a program's files
-            with contextlib.suppress(FileError):  # what a grant lacks is looked up in the tree
-                if not _has_content(store, grants[grant], absolute[len(grant) + 1 :] or ".", content):
+            try:
+                if not _has_content(store, mounts.grants[grant], absolute[len(grant) + 1 :] or ".", content):
+                    return path
+            except FileError as error:  # what a grant lacks is looked up in the tree
+                if error.number == abi.ENOTDIR:
                     return path
     return None
 
@@ -164,7 +186,7 @@ def _add_files(caller: Caller, files: Sequence[InitialFile]) -> str:
             return f"{path[:200]!r} cannot be written: that folder is for installed code: use another name"
     if (tree := tree_of(caller)) is not None:
         tree.user = caller.handles.user
-        if (hidden := _first_hidden(caller, tree, files)) is not None:
+        if (hidden := _first_hidden(caller, files)) is not None:
             return (
                 f"{hidden[:200]!r} cannot be written: a granted directory has other content at that path, "
                 "which would hide it: use another name, or change the file in that directory"

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.common import abi
 from wetware.wasm.common.traps import trap
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.descriptors import Entries
 
 __all__ = [
+    "CLOSE_ERROR_TAG",
     "ENTRY_HEADER",
     "HASH_WORDS",
     "MAX_LISTED_BYTES",
@@ -63,10 +64,12 @@ STATUS_WORDS, HASH_WORDS = 13, 3
 """The 64-bit words of the results of `stat` and `metadata-hash`. A *description* is both, in this order."""
 ENTRY_HEADER: Final = struct.Struct("<QHH")
 """The lower half of a listed file's hash, its type, and the length of its name, which follows."""
+CLOSE_ERROR_TAG: Final = 1 << 16
+"""Marks the errno of a failed `close`, whose result goes straight into libc's `errno`."""
 MAX_LISTED_BYTES: Final = 8 << 10
 MAX_TARGET_BYTES: Final = 4 << 10
-_MAX_ENTRY_BYTES: Final = 4 << 10
-"""Room for any entry. Some file systems have names of 1,024 bytes, and each invalid byte becomes three."""
+_MAX_ENTRY_BYTES: Final = ENTRY_HEADER.size + (4 << 10)
+"""Room for any entry. Some file systems have names of 1,024 bytes, and each invalid byte becomes four."""
 
 _OK: Final = b"\0"
 _FAILED: Final = b"\1"
@@ -83,7 +86,6 @@ _unpack_request: Final = REQUEST.unpack
 _END_OF_STREAM: Final = _pack_words(1, 1, 0)
 
 Request = tuple[int, ...]
-_Result = TypeVar("_Result")
 
 
 def _path(memory: Region, address: int, size: int) -> str | None:
@@ -93,16 +95,6 @@ def _path(memory: Region, address: int, size: int) -> str | None:
         return memory.read(address, size).decode()
     except UnicodeDecodeError:
         return None
-
-
-def _by_path(attempt: Callable[..., _Result], caller: Caller, *arguments: object) -> _Result:
-    """Make a call that takes a path, as the ordinary functions of `filesystem.py` do."""
-    with caller.handles.lock:
-        try:
-            return attempt(caller, *arguments)
-        except FileError as error:
-            result: _Result = filesystem.retry_in_memory_tree(attempt, caller, arguments, error)
-            return result
 
 
 def _description(caller: Caller, found: Stat) -> bytes:
@@ -128,7 +120,7 @@ def _open(caller: Caller, memory: Region, at: Descriptor, request: Request) -> b
         return None
     wanted = _RIGHTS_BY_BITS[rights % len(_RIGHTS_BY_BITS)]
     with caller.handles.lock:
-        new = _by_path(filesystem.open_at, caller, at, lookup & 1, path, flags & 15, wanted)
+        new = filesystem.open_at(caller, at, lookup & 1, path, flags & 15, wanted)
         handle = caller.handles.add(new, "descriptor")  # first, so that it is closed whatever follows
         memory.write(description, _description_if_regular(caller, new))
     return _pack_two_words(0, handle)
@@ -150,14 +142,11 @@ def _describe(caller: Caller, _memory: Region, file: Descriptor, _request: Reque
         return _description(caller, file.files.stat(file.number))
 
 
-def _stat_at(_caller: Caller, at: Descriptor, lookup: int, path: str) -> Stat:
-    return at.files.stat_at(at.number, lookup, path)
-
-
 def _describe_at(caller: Caller, memory: Region, at: Descriptor, request: Request) -> bytes | None:
     if (path := _path(memory, request[4], request[5])) is None:
         return None
-    return _description(caller, _by_path(_stat_at, caller, at, request[3] & 1, path))
+    with caller.handles.lock:
+        return _description(caller, filesystem.stat_at(caller, at, request[3] & 1, path))
 
 
 def _seek(_caller: Caller, _memory: Region, file: Descriptor, request: Request) -> bytes:
@@ -183,8 +172,7 @@ def _write_file(caller: Caller, memory: Region, file: Descriptor, request: Reque
     content = memory.read(address, size)
     cursor = file.cursor_at(offset)
     try:
-        while content:
-            content = content[file.write_next(None if appends else cursor, content) :]
+        file.write_whole(None if appends else cursor, content)
     except FileError as error:
         return _stream_error(caller, io.failure_result(error)[1])
     return _OK
@@ -193,7 +181,8 @@ def _write_file(caller: Caller, memory: Region, file: Descriptor, request: Reque
 def _unlink(caller: Caller, memory: Region, at: Descriptor, request: Request) -> bytes | None:
     if (path := _path(memory, request[3], request[4])) is None:
         return None
-    _by_path(filesystem.unlink_file_at, caller, at, path)
+    with caller.handles.lock:
+        filesystem.unlink_file_at(caller, at, path)
     return _OK
 
 
@@ -203,10 +192,22 @@ def _sync(caller: Caller, _memory: Region, file: Descriptor, _request: Request) 
     return _OK
 
 
+def _close(caller: Caller, _memory: Region, file: Descriptor, request: Request) -> bytes:
+    """Drop a descriptor. There is a result only if that fails."""
+    caller.handles.close_dropped_resources()  # its streams
+    caller.handles.take(request[2], "descriptor")
+    try:
+        file.drop()
+    except FileError as error:
+        return (CLOSE_ERROR_TAG | error.number).to_bytes(4, "little")
+    return b""
+
+
 def _read_link(caller: Caller, memory: Region, at: Descriptor, request: Request) -> bytes | None:
     if (path := _path(memory, request[3], request[4])) is None:
         return None
-    text = _by_path(filesystem.read_link_at, caller, at, path).encode(errors="replace")
+    with caller.handles.lock:
+        text = filesystem.read_link_at(caller, at, path).encode(errors="replace")
     # Only links and descriptions have long results, and reading those again has no effect.
     return None if len(text) > MAX_TARGET_BYTES else _bytes_result(memory, request[5], text)
 
@@ -218,8 +219,6 @@ def _list(caller: Caller, memory: Region, entries: Entries, request: Request) ->
         try:
             while len(listed) <= MAX_LISTED_BYTES - _MAX_ENTRY_BYTES and (entry := entries.next()):
                 kind, name, device, number = entry
-                if not name.isascii():
-                    name = name.decode(errors="replace").encode()
                 lower = filesystem.hash_inode(device, number)[0]
                 listed += ENTRY_HEADER.pack(lower, filesystem.TYPE_NUMBERS.get(kind, 0), len(name)) + name
         except FileError:
@@ -300,6 +299,7 @@ OPERATIONS: Final = {
     "flush": Operation(_flush, "output-stream"),
     "drop": Operation(_drop, None),
     "now": Operation(_now, None),
+    "close": Operation(_close, "descriptor"),
 }
 """The operations in the order of their numbers. New ones go to the end (invariant 4)."""
 _BY_NUMBER: Final = tuple(OPERATIONS.values())

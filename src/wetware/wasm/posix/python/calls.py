@@ -14,7 +14,6 @@ from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
-from wetware.wasm.posix.component_view import list_mounts
 from wetware.wasm.posix.core.signals import SIGKILL
 from wetware.wasm.posix.descriptor_table import MAX_DESCRIPTORS
 from wetware.wasm.posix.process import MAX_ARGUMENT_BYTES
@@ -35,7 +34,6 @@ __all__ = [
     "control",
     "describe_start",
     "finish_spawn",
-    "list_mounts",
     "receive",
     "send",
     "spawn",

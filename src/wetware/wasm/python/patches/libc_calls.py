@@ -222,7 +222,7 @@ _FUNCTIONS: Final = {
       {_or_ordinary(f"(i32.eqz {_has_tag(_DERIVED)})")} {_LISTING} (call $next_entry {_BUFFER} {_1})""",
     f"{RESOURCE_DROP_PREFIX}directory-entry-stream": f"""(if {_has_tag(_DERIVED)} (then {_LISTING}
       (local.set 0 (i32.load offset={_LISTING_HANDLE} {_BUFFER})) (call $free {_BUFFER}))) {_DROP}""",
-    f"{RESOURCE_DROP_PREFIX}descriptor": _DROP,
+    f"{RESOURCE_DROP_PREFIX}descriptor": _or_ordinary(_is_declined("close", "(call $errno)", _plain(_0))),
     f"{RESOURCE_DROP_PREFIX}input-stream": _DROP_STREAM,
     f"{RESOURCE_DROP_PREFIX}output-stream": _DROP_STREAM,
     f"{_INPUT}read": _read(blocks=False),
@@ -374,6 +374,7 @@ def add_libc_calls_module(parts: list[InputModule], corrections: int) -> None:
         '(import "env" "__stack_pointer" (global $stack (mut i32)))',
         '(import "libc" "malloc" (func $malloc (param i32) (result i32)))',
         '(import "libc" "free" (func $free (param i32)))',
+        '(import "libc" "__errno_location" (func $errno (result i32)))',
         f'(import "{THREADS_INTERFACE}" "{MEMORY_CALL_IMPORT[1]}" (func $memory_call (param i32)))',
         f'(import "{THREADS_INTERFACE}" "unpark" (func $unpark (param i32 i32)))',
         f'(import "{THREADS_INTERFACE}" "yield-turn" (func $yield_turn))',

@@ -21,6 +21,7 @@ from wetware.base.guest_protocol.process_calls import SHARED_OFFSET, SHARED_OFFS
 from wetware.wasm.binary.module import read_module
 from wetware.wasm.binary.types import FuncType
 from wetware.wasm.wasi2.file_control import COMMAND_PREFIX, OWNED_FLAG, PERMISSION_BITS_TAG
+from wetware.wasm.wasi2.memory_calls import CLOSE_ERROR_TAG
 from wetware.wasm.wasi2.sockets import ERRNO_TAG, SHUTDOWN_BACKLOG
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ WRAPPED_FUNCTIONS: Final = frozenset(
         *_PATH_FUNCTIONS,
         *_STAT_FUNCTIONS,
         *("lseek", "fseek", "fseeko", "__wasilibc_tell", "read", "write", "fcntl", "localtime_r"),
-        *("pread", "preadv", "pwrite"),
+        *("pread", "preadv", "pwrite", "close", "fclose"),
         *("socket", "recv", "send", "accept", "accept4", "shutdown", "setsockopt", "poll", "select"),
     }
 )
@@ -143,6 +144,19 @@ def _in_chunks(name: str, function: str) -> str:
       (select (local.get $total) (local.get $count) (local.get $total)))"""
 
 
+def _reporting_close(name: str) -> str:
+    """Return a wrapper that fails if the host could not close the file. libc expects no error from that."""
+    return f"""(func (export "{name}") (param i32) (result i32) (local $before i32) (local $result i32)
+      (local.set $before (i32.load (call $errno)))
+      (i32.store (call $errno) (i32.const 0))
+      (local.set $result (call ${name} (local.get 0)))
+      (if (i32.gt_u (i32.load (call $errno)) (i32.const {CLOSE_ERROR_TAG})) (then
+        (i32.store (call $errno) (i32.xor (i32.load (call $errno)) (i32.const {CLOSE_ERROR_TAG})))
+        (return (i32.const -1))))
+      (if (i32.eqz (local.get $result)) (then (i32.store (call $errno) (local.get $before))))
+      (local.get $result))"""
+
+
 _FILE_CONTROL_WAT: Final = f"""
     ;; Commands for the host (`wasi2/file_control.py`). Each helper appends to one, and returns its new end.
     (func $begin_command (param $at i32) (param $name i32) (result i32)
@@ -163,13 +177,14 @@ _FILE_CONTROL_WAT: Final = f"""
       (i32.store8 offset=17 (local.get $at) (i32.const 0))
       (i32.add (local.get $at) (i32.const 17)))
 
-    ;; Move an offset that other processes share. The host replies with the new one, in decimal.
-    (func $seek_in_host (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
+    ;; Send a command with the arguments of `lseek`. Return the host's decimal reply, or -1.
+    (func $ask_host (param $descriptor i32) (param $name i32) (param $offset i64) (param $from i32)
+        (result i64)
       (local $frame i32) (local $size i32)
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
       (drop (call $add_number
         (call $add_number
-          (call $begin_command (i32.add (local.get $frame) (i32.const 32)) {_i32_const_from_text(b"seek")})
+          (call $begin_command (i32.add (local.get $frame) (i32.const 32)) (local.get $name))
           (local.get $offset))
         (i64.extend_i32_u (local.get $from))))
       (local.set $size (call $readlinkat (local.get $descriptor) (i32.add (local.get $frame) (i32.const 32))
@@ -341,6 +356,8 @@ _MODULE_BODY_WAT: Final = f"""
     (import "libc" "fileno" (func $fileno (param i32) (result i32)))
     (import "libc" "write" (func $write (param i32 i32 i32) (result i32)))
     (import "libc" "fcntl" (func $fcntl (param i32 i32 i32) (result i32)))
+    (import "libc" "close" (func $close (param i32) (result i32)))
+    (import "libc" "fclose" (func $fclose (param i32) (result i32)))
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
     (import "libc" "__errno_location" (func $errno (result i32)))
     (import "libc" "{RESET_PREOPENS_FUNCTION}" (func $forget))
@@ -479,7 +496,8 @@ _MODULE_BODY_WAT: Final = f"""
       (if (local.get $appends) (then (call $set_flags (local.get $descriptor) (local.get $flags))))
       (if (i64.eq (i64.const {SHARED_OFFSET >> SHARED_OFFSET_SHIFT})
             (i64.shr_u (local.get $at) (i64.const {SHARED_OFFSET_SHIFT}))) (then
-        (return (call $seek_in_host (local.get $descriptor) (local.get $offset) (local.get $from)))))
+        (return (call $ask_host (local.get $descriptor) {_i32_const_from_text(b"seek")}
+          (local.get $offset) (local.get $from)))))
       ;; Pipes are opened in append mode, so that other files need no test for being one.
       (if (local.get $appends) (then
         (if (call $has_type (local.get $descriptor) (i32.const {stat.S_IFIFO})) (then
@@ -544,6 +562,21 @@ _MODULE_BODY_WAT: Final = f"""
       (call $clear_next_frames)
       (call $preadv (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
 
+    {_reporting_close("close")}
+    {_reporting_close("fclose")}
+
+    ;; A disk can fill up in the middle of a chunk. Return the bytes that it took, and move past them.
+    (func $written_before_error (param $descriptor i32) (result i32) (local $error i32) (local $count i64)
+      (local.set $error (i32.load (call $errno)))
+      (if (i32.eq (local.get $error) (i32.const {_EAGAIN})) (then (return (i32.const 0))))
+      (local.set $count
+        (call $ask_host (local.get $descriptor) {_i32_const_from_text(b"part")} (i64.const 0) (i32.const 0)))
+      (if (i64.gt_s (local.get $count) (i64.const 0))
+        (then (drop (call $seek (local.get $descriptor) (local.get $count) (i32.const {_SEEK_CURRENT}))))
+        (else (local.set $count (i64.const 0))))
+      (i32.store (call $errno) (local.get $error))
+      (i32.wrap_i64 (local.get $count)))
+
     ;; libc writes only one chunk. Linux writes everything, so many programs ignore what `os.write` returns.
     (func (export "write") (param $descriptor i32) (param $from i32) (param $size i32) (result i32)
       (local $written i32) (local $total i32)
@@ -552,11 +585,9 @@ _MODULE_BODY_WAT: Final = f"""
           (i32.add (local.get $from) (local.get $total)) (i32.sub (local.get $size) (local.get $total))))
         (if (i32.lt_s (local.get $written) (i32.const 0)) (then
           (call $reveal_error (local.get $descriptor))
-          ;; The caller retries after these two errors, and must not write the same bytes again.
-          (return (select (local.get $total) (i32.const -1)
-            (i32.and (i32.ne (local.get $total) (i32.const 0))
-              (i32.or (i32.eq (i32.load (call $errno)) (i32.const {_EAGAIN}))
-                (i32.eq (i32.load (call $errno)) (i32.const {_EINTR}))))))))
+          (local.set $total (i32.add (local.get $total) (call $written_before_error (local.get $descriptor))))
+          ;; A caller that retries after an error must not write the same bytes again.
+          (return (select (local.get $total) (i32.const -1) (local.get $total)))))
         (local.set $total (i32.add (local.get $total) (local.get $written)))
         (br_if $more (i32.and (i32.ne (local.get $written) (i32.const 0))
           (i32.lt_u (local.get $total) (local.get $size)))))

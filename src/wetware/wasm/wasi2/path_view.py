@@ -1,0 +1,127 @@
+"""Resolves a Python process's paths with `Mounts`, as those of commands and of the host are.
+
+libc selects a mount by the beginning of a path, which is wrong if the rest has `..` or a link. So a call is
+moved to where the whole path leads. A process that has the commands' view (`guest/runner/command_view.py`)
+also lists mount points, as they do.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from typing import TYPE_CHECKING, Final, Literal
+
+from wetware.wasm.files.file_types import FileError
+from wetware.wasm.files.granted_inputs import place_for_file, place_for_folder
+from wetware.wasm.files.mounts import mount_path
+from wetware.wasm.files.open_files import Descriptor
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.wasm.files.file_types import Stat
+    from wetware.wasm.files.mounts import Mounts
+    from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
+
+__all__ = ["PATH_OF_OPEN_FILE", "PathView", "Purpose", "resolved"]
+
+PATH_OF_OPEN_FILE: Final = "./."
+"""The special path, relative to an open file, that reopens it: for `/dev/fd`, and older sessions' `dup`."""
+_MAX_NOTED_CHARACTERS: Final = 384
+"""The longest `Descriptor.path`, which the charge for a handle must cover."""
+
+Purpose = Literal["content", "entry", "file", "folder"]
+"""What a call does with a path: use an existing file, change a name, or possibly create a file or folder."""
+
+
+def resolved(
+    caller: Caller, at: Descriptor, path: str, purpose: Purpose, *, follow: bool = False
+) -> tuple[Descriptor, str]:
+    """Return the folder and the path to use for a component's call. Raises `FileError`."""
+    view: PathView | None = caller.handles.view
+    if view is None:  # without files in memory, a path is confined below its descriptor, as WASI specifies
+        return at, path
+    view.mounts.tree.user = caller.handles.user  # the owner of whatever moves into a grant
+    return view.resolve(at, path, purpose, follow=follow)
+
+
+class PathView:
+    """A Python process's `Handles.view`. Callers hold the lock of its files.
+
+    Attributes:
+        mounts: The mounts of its sandbox.
+        directories: The sandbox's granted directories.
+        is_root: Whether it is the sandbox's first process.
+        is_shared: Whether subprocesses or the host may use the files too.
+        inherited: The descriptors from its parent that it still has open, by number.
+        lists_mounts: Whether it has the commands' view.
+    """
+
+    __slots__ = ("_grant_paths", "directories", "inherited", "is_root", "is_shared", "lists_mounts", "mounts")
+
+    def __init__(self, mounts: Mounts, directories: Sequence[OpenDirectory], *, is_root: bool) -> None:
+        self.mounts = mounts
+        self.directories = directories
+        self.is_root = is_root
+        self.is_shared = not is_root
+        self.inherited: dict[int, Descriptor] = {}
+        self.lists_mounts = not is_root
+        self._grant_paths = [mount_path(each.guest) or "/" for each in directories]
+
+    def mount_points(self, folder: Descriptor) -> Mapping[bytes, Stat]:
+        """Return the entries that the process sees in a folder, in addition to its own."""
+        tree = self.mounts.tree
+        if not self.lists_mounts or folder.files is not tree:
+            return {}
+        return self.mounts.points_in(self.mounts.path_if_above_mount(tree.get_open_file(folder.number).node))
+
+    def note_path(self, folder: Descriptor, at: Descriptor, path: str) -> None:
+        """Set the `path` of a folder that was just opened with a result of `resolve`."""
+        if (start := self._path_of(at)) and len(start) + len(path) < _MAX_NOTED_CHARACTERS:
+            folder.path = posixpath.normpath(posixpath.join(start, path))
+
+    def resolve(self, at: Descriptor, path: str, purpose: Purpose, *, follow: bool) -> tuple[Descriptor, str]:
+        """See `resolved`. The result's descriptor is borrowed: it must not be dropped."""
+        if not (self.directories or self._may_leave_tree(path)) or path == "." or path[:1] in ("", "/"):
+            return at, path
+        if path.endswith("/"):
+            follow = purpose == "content"
+        start = self._path_of(at)
+        if not start or not (at.is_root or self._needs_mounts(at, path, follow=follow)):
+            return at, path
+        # The modes of folders in memory restrict only commands (`files/tree_permissions.py`).
+        place = self.mounts.locate(f"{start.rstrip('/')}/{path}", follow=follow, checks_modes=False)
+        if place.node is None and place.descriptor in self.inherited:
+            return self.inherited[place.descriptor], PATH_OF_OPEN_FILE
+        if purpose == "file":
+            place = place_for_file(self.mounts, place)
+        elif purpose == "folder":
+            place = place_for_folder(self.mounts, place)
+        elif purpose == "content" and self.lists_mounts:
+            place = self.mounts.existing(place, follow=follow)
+        if place.files is at.files and place.directory == at.number:
+            return at, place.path
+        return Descriptor(place.files, place.directory, at.flags), place.path
+
+    def _may_leave_tree(self, path: str) -> bool:
+        """Return whether a path may name `/bin` or `/dev/fd/N`, which are not entries of the tree."""
+        return (self.lists_mounts and path.strip("./") == "bin") or (
+            bool(self.inherited) and max(self.inherited) > 2
+        )
+
+    def _path_of(self, at: Descriptor) -> str:
+        if not at.is_root:
+            return at.path
+        index = at.number - at.files.roots.start
+        return self.mounts.tree.places[index][0] if at.files is self.mounts.tree else self._grant_paths[index]
+
+    def _needs_mounts(self, folder: Descriptor, path: str, *, follow: bool) -> bool:
+        """Return whether a path below an open folder may leave its store, and `folder.path` still holds."""
+        if not (follow or "/" in path or path == "..") and self.mounts.is_plain_folder(folder.path):
+            return False
+        try:
+            place = self.mounts.locate(folder.path, follow=True, checks_modes=False)
+            found = place.files.stat_at(place.directory, 1, place.path)
+        except FileError:
+            return False
+        return place.files is folder.files and found.number == folder.files.stat(folder.number).number
