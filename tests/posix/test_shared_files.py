@@ -132,13 +132,14 @@ def test_child_shares_offsets_but_not_its_table_or_umask(files):
 
 def test_files_stay_charged_after_their_writer_has_ended(files):
     child, root = files.fork(), files.sandbox.root
+    before = root.charged  # for the folder above a grant
     write_file(child, "/tmp/large", bytes(100_000))
     child.get(child.pipe()[1]).write(None, b"unread")
     child.close_all()
     python_child(files).handles.close()
     assert root.charged > 100_000
     files.unlink("/tmp/large")
-    assert root.charged == 0
+    assert root.charged == before
 
 
 def test_pipe_wakes_every_reader_and_ends_with_its_last_writer(files):

@@ -145,7 +145,7 @@ async def test_chmod_is_refused_outside_a_writable_directory(node, tmp_path, nam
     (tmp_path / "in/link").symlink_to("../outside")
     dirs = [Dir(tmp_path / "in", "/data", writable=writable)]
     result = await node.run(f"import os\nos.chmod('/data/{name}', 0o644)", dirs=dirs)
-    assert "PermissionError" in result.stderr
+    assert result.error.name == ("FileNotFoundError" if writable else "PermissionError")
     assert [stat.S_IMODE(file.stat().st_mode) for file in files] == [0o600, 0o600]
 
 

@@ -96,11 +96,11 @@ file.write("kept")"""
     async with node.interpreter() as python:
         await value_of(python, begin)
         saved = await python.save()
-    async with node.interpreter(start=saved, dirs={f"/g{n}": tmp_path for n in range(4)}) as python:
-        async with (await python.fork(1))[0] as fork:
-            for each in python, fork:
-                assert await value_of(each, check) == ["kept", 4, ["granted"]]
-                assert await value_of(each, "os.path.samestat(os.fstat(unused), os.stat('/mnt/data'))")
+    dirs = {f"/g{number}": tmp_path for number in range(4)}
+    async with node.interpreter(start=saved, dirs=dirs) as python, (await python.fork(1))[0] as fork:
+        for each in python, fork:
+            assert await value_of(each, check) == ["kept", 4, ["granted"]]
+            assert await value_of(each, "os.path.samestat(os.fstat(unused), os.stat('/mnt/data'))")
 
 
 async def test_folder_that_a_new_grant_covers_is_lost(node, tmp_path):

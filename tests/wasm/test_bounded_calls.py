@@ -8,6 +8,7 @@ from isolated_node import ON_BOTH_NODES
 from wetware import Dir, Node
 from wetware.process.reasons import Exited
 from wetware.wasm.binary.component import read_component
+from wetware.wasm.common.abi import ENAMETOOLONG
 from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.python.resumed import _until_ended
 from wetware.wasm.runtime.engine import wat_to_wasm
@@ -51,7 +52,7 @@ def calling(code):
 
 @ON_BOTH_NODES
 @pytest.mark.slow
-@pytest.mark.parametrize("call", ["$random", "$args", "$unlink (i32.const 3)"])
+@pytest.mark.parametrize("call", ["$random", "$args"])
 async def test_cpu_limit_stops_a_long_row_of_large_calls_without_a_loop(node_class, call, tmp_path):
     program = calling(f"(drop (call {call} (i32.const 0) (i32.const 20000000)))" * 1000)
     async with node_class(runners=1, features=False) as node:
@@ -61,6 +62,29 @@ async def test_cpu_limit_stops_a_long_row_of_large_calls_without_a_loop(node_cla
             limits={"cpu": "50ms"},
             dirs=[Dir(tmp_path, writable=True)],
         )
+        assert (await process.monitor()).which == "cpu"
+        assert process.info().cpu < 2
+
+
+@ON_BOTH_NODES
+async def test_huge_path_is_refused_by_its_length_alone(node_class, tmp_path):
+    """The path reaches beyond the memory, so reading it would give EFAULT."""
+    errno = "(call $unlink (i32.const 3) (i32.const 0) (i32.const 100000000))"
+    program = calling(f"(if (i32.ne {errno} (i32.const {ENAMETOOLONG})) (then unreachable))")
+    async with node_class(runners=1, features=False) as node:
+        assert (await node.run(program, dirs=[Dir(tmp_path, writable=True)])).ok
+
+
+@ON_BOTH_NODES
+@pytest.mark.slow
+async def test_cpu_limit_stops_a_long_row_of_file_calls_without_a_loop(node_class, tmp_path):
+    (tmp_path / "30").mkdir()
+    for number in range(30):  # the kernel takes milliseconds to follow these
+        (tmp_path / str(number)).symlink_to("30/../" * 600 + str(number + 1))
+    path = f"(i32.store (i32.const 0) (i32.const {int.from_bytes(b'0/x', 'little')}))"
+    program = calling(path + "(drop (call $unlink (i32.const 3) (i32.const 0) (i32.const 3)))" * 10_000)
+    async with node_class(runners=1, features=False) as node:
+        process = await node.spawn(program, limits={"cpu": "50ms"}, dirs=[Dir(tmp_path, writable=True)])
         assert (await process.monitor()).which == "cpu"
         assert process.info().cpu < 2
 

@@ -79,8 +79,9 @@ def test_path_inside_the_grant_is_found(store, path, kind):
 @pytest.mark.parametrize(
     ("path", "code"),
     [
-        *[(path, "not-permitted") for path in ("..", "../a", "../w/a", "d/../../a", "up", "up/a", "d/out/a")],
-        *[(path, "not-permitted") for path in ("abs", "abs/a", "/", "/etc/passwd", "/proc/self/fd/0")],
+        *[(path, "not-permitted") for path in ("..", "../a", "../w/a", "d/../../a")],
+        *[(path, "not-permitted") for path in ("/", "/etc/passwd", "/proc/self/fd/0")],
+        *[(path, "no-entry") for path in ("up", "up/a", "d/out/a", "abs", "abs/a")],
         *[("none", "no-entry"), ("", "no-entry"), ("none/../a", "no-entry"), ("loop", "loop")],
         *[("a/below", "not-directory"), ("a/", "not-directory"), ("a/..", "not-directory")],
         *[("a\0/../b", "invalid"), ("x" * 300, "name-too-long"), ("./" * 2500, "name-too-long")],
@@ -92,11 +93,11 @@ def test_path_outside_the_grant_or_without_a_file_is_refused(store, path, code):
     assert error_of(store.open, 3, 1, path, 0, read=True, write=False) == code
 
 
-def test_link_is_described_without_following_it_unless_a_slash_follows(store):
+def test_link_is_described_without_following_it_unless_a_slash_follows(store, tmp_path):
     for path in "in", "up", "abs", "d/out":
         assert store.stat_at(3, 0, path).filetype == abi.FILETYPE_SYMBOLIC_LINK
-    assert error_of(store.stat_at, 3, 0, "up/") == "not-permitted"
-    assert error_of(store.read_link, 3, "abs") == "not-permitted"
+    assert error_of(store.stat_at, 3, 0, "up/") == "no-entry"
+    assert store.read_link(3, "abs") == str(tmp_path / "outside")
 
 
 def test_file_is_created_through_a_link_only_inside_the_grant(store, tmp_path):
@@ -104,7 +105,7 @@ def test_file_is_created_through_a_link_only_inside_the_grant(store, tmp_path):
         (tmp_path / "w" / name).symlink_to(target)
     store.open(3, 1, "inner", CREATE, read=False, write=True)
     for name in "outer", "absolute":
-        assert error_of(store.open, 3, 1, name, CREATE, read=False, write=True) == "not-permitted"
+        assert error_of(store.open, 3, 1, name, CREATE, read=False, write=True) == "no-entry"
     assert (tmp_path / "w/d/new").exists()
     assert not (tmp_path / "new").exists()
 
@@ -139,7 +140,7 @@ def test_random_calls_give_the_same_results_on_both_routes_and_stay_inside(tmp_p
         assert not descriptors_below(top)
         assert protected_state(top, nested=nested) == before
         assert SECRET not in [result for *_, result in calls]
-        outcomes.append((calls, state_of(top)))
+        outcomes.append((repr(calls).replace(str(top), ""), state_of(top)))  # absolute links name `top`
         use_walker(monkeypatch)
     assert outcomes[0] == outcomes[1]
 

@@ -29,6 +29,12 @@ opened = socket.socket()
 left_open, image = os.open(f"{read_only}/file", os.O_RDONLY), OwnedFile(f"{read_only}/file")
 directories = [Directory(path, "/x", path == writable) for path in (read_only, writable) if granted and path]
 
+def start_thread():
+    try:
+        __import__("_thread").start_new_thread(int, ())
+    except RuntimeError as error:
+        raise OSError from error
+
 attempts = {
     "read what was granted": lambda: open(f"{read_only}/file").read(),
     "write where that was granted": lambda: open(f"{writable or read_only}/new", "w").write("new"),
@@ -41,6 +47,7 @@ attempts = {
     "open a socket": socket.socket,
     "start a program": lambda: os.execv("/bin/true", ["true"]),
     "fork": lambda: os.fork() or os._exit(0),
+    "start a thread": start_thread,
     "look at its parent": lambda: os.kill(os.getppid(), 0),
     "make code": lambda: mmap.mmap(-1, 4096, mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC),
     "make memory that nobody counts": lambda: memfd_create("x"),

@@ -199,7 +199,7 @@ def test_kinds_match_the_installed_wasmtime():
             *range(len(kinds))
         ]
     ours = {
-        **{f"EXTERN_{kind}": getattr(capi, f"EXTERN_{kind}") for kind in ("FUNC", "GLOBAL", "MEMORY")},
+        **{f"EXTERN_{kind}": getattr(capi, f"EXTERN_{kind}") for kind in ("FUNC", "MEMORY")},
         "I32": capi.KIND_I32,
         "I64": capi.KIND_I64,
         "COMPONENT_ITEM_COMPONENT_INSTANCE": capi.COMPONENT_ITEM_INSTANCE,

@@ -204,11 +204,14 @@ def _close_stream(fiber: Caller, fd: int) -> int | None:
 def _renumber(call: ModuleCaller, source: int, target: int) -> int | None:
     fiber = call.fiber
     table = call.files.table
-    if not all(fd in table or _has_stream(fiber, fd) for fd in (source, target)):
+    moves_stream = _has_stream(fiber, source)
+    is_target_open = target in table or (
+        fiber.is_stream(target) if moves_stream else _has_stream(fiber, target)
+    )
+    if not (is_target_open and (moves_stream or source in table)):
         return abi.EBADF
     if source == target:
         return abi.SUCCESS
-    moves_stream = _has_stream(fiber, source)
     if target in table and not (moves_stream and _has_stream(fiber, target)):
         _close_file(call, target)
     call.forget_number(source)

@@ -70,8 +70,8 @@ if TYPE_CHECKING:
 
 __all__ = ["IsolatedGuest"]
 
-MAX_WORKER_THREADS: Final = 528 + (os.cpu_count() or 1)
-"""For files, wasmtime starts one thread per core, and up to 512 more. The worker has a few of its own."""
+MAX_WORKER_THREADS: Final = 16
+"""A worker starts a few threads before it confines itself. This bounds them on a kernel without seccomp."""
 KILL_TIMEOUT_SECONDS: Final = 2.0
 """How long the node waits for a killed worker's last output. A hung file system can delay its death."""
 MEMORY_SLACK_BYTES: Final = 16 * 1024 * 1024
