@@ -242,6 +242,17 @@ class Mounts:
         top = self.tree.get_open_file(self.tree.roots[0]).node
         return path not in self._points and self._locate_plain(top, f"{path}/x", physical=False) is not None
 
+    def is_only_on_disk(self, grant: str, path: str) -> bool:
+        """Return whether a normalized path below its deepest grant has no counterpart in the tree."""
+        entry = f"{grant}/{path.partition('/')[0]}"
+        if entry in self._parents or _UNUSUAL_NAME.search(f"/{path}"):
+            return False
+        node = self.tree.get_open_file(self.tree.roots[0]).node
+        for name in entry[1:].split("/"):
+            if node.kind != abi.FILETYPE_DIRECTORY or (node := node.content.get(name)) is None:
+                return True
+        return False
+
     def existing(self, place: Place, *, follow: bool) -> Place:
         """Return the place to use for a call that creates nothing. See invariant 4."""
         if place.absolute != "/bin" or place.folder is None or place.node or "/bin" in self._parents:

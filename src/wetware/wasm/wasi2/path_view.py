@@ -87,8 +87,11 @@ class PathView:
         if path.endswith("/"):
             follow = purpose == "content"
         start = self._path_of(at)
-        if not start or not (at.is_root or self._needs_mounts(at, path, follow=follow)):
-            return at, path
+        if not at.is_root:
+            if not (start and self._needs_mounts(at, path, follow=follow)):
+                return at, path
+        elif at.files is not self.mounts.tree and self.mounts.is_only_on_disk(start.rstrip("/"), path):
+            return at, path  # libc has chosen the deepest grant. If not, the store still confines the path
         # The modes of folders in memory restrict only commands (`files/tree_permissions.py`).
         place = self.mounts.locate(f"{start.rstrip('/')}/{path}", follow=follow, checks_modes=False)
         if place.node is None and place.descriptor in self.inherited:
