@@ -76,7 +76,8 @@ import os
 folder = os.open("/data", os.O_RDONLY | os.O_DIRECTORY)
 assert all(each.inode() == os.lstat(each.path).st_ino for each in os.scandir("/data"))
 os.fstat(folder)
-for name in ("0", "..", "../secret", "link"):
+assert os.path.samestat(os.stat("..", dir_fd=folder), os.stat("/"))
+for name in ("0", "../secret", "link"):
     try:
         print(name, os.stat(name, dir_fd=folder).st_size)
     except OSError:

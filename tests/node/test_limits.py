@@ -260,7 +260,7 @@ async def test_node_process_limit_is_enforced():
 
 
 @IN_THE_NODE
-async def test_process_that_can_list_directories_is_charged_for_extra_memory_maps(node, tmp_path):
+async def test_process_needs_no_further_memory_maps_for_its_directories(node, tmp_path):
     before, counted = MEMORY_MAP_BUDGET.used, []
     for function, dirs in (("fd_readdir", []), ("fd_read", [Dir(tmp_path)]), ("fd_readdir", [Dir(tmp_path)])):
         process = await node.spawn(guest(SLEEP_BODY, "poll_oneoff", function), dirs=dirs)
@@ -268,7 +268,7 @@ async def test_process_that_can_list_directories_is_charged_for_extra_memory_map
         process.kill()
         await process.wait()
         assert MEMORY_MAP_BUDGET.used == before
-    assert counted == [5, 5, 8]
+    assert counted == [5, 5, 5]
 
 
 @IN_THE_NODE

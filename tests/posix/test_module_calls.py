@@ -188,7 +188,7 @@ async def test_subprocess_has_a_deep_stack():
 
 async def test_row_of_calls_without_a_loop_is_preempted(monkeypatch):
     made = []
-    monkeypatch.setattr(functions, "QUICK_CALLS_NS", 0)
+    monkeypatch.setattr("wetware.wasm.posix.calls.invocation.QUICK_CALLS_NS", 0)
     monkeypatch.setattr("wetware.wasm.runtime.fiber.SLICE_NS", 0)
     monkeypatch.setattr(
         "wetware.wasm.posix.process.SandboxProcess.set_alarm",

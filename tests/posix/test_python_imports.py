@@ -259,4 +259,4 @@ os.remove("/repo/b"), os.remove("/repo/c")
 a.N, names, len(list(scan)) > 0, os.path.lexists("/repo/b")
 """
     result = await node.run(source, dirs=[Dir(repo, "/repo", writable=True)])
-    assert result.value == [7, ["a.py", "b", "c", "\ufffd\ufffd"], True, False], result.stderr
+    assert result.value == [7, ["a.py", "b", "c", "\U0010fe93\U0010fefa"], True, False], result.stderr

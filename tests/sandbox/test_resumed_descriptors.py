@@ -4,7 +4,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
 
-from wetware import Dir
+from wetware import AsyncSandbox, Dir
 
 pytestmark = PYTHON_GUESTS
 
@@ -58,6 +58,14 @@ None"""
         assert "database is locked" in await value_of(python, f"in_child({other!r})")
         assert await value_of(python, "db.commit(); db.execute('select x from t').fetchone()[0]") == 1
         assert await value_of(python, f"in_child({other!r})") == "let in"
+
+
+@pytest.mark.slow
+async def test_command_that_wakes_a_sandbox_finds_its_locks():
+    async with AsyncSandbox() as box:
+        await value_of(box, "import fcntl; file = open('f', 'w'); fcntl.lockf(file, fcntl.LOCK_EX, 400)")
+        await box.pause()
+        assert (await box.commands.run(["python", "-c", PROBE])).stdout == "0 0 0 0 2 2\n"
 
 
 @pytest.mark.slow

@@ -13,7 +13,6 @@ Invariants:
 
 from __future__ import annotations
 
-import time
 from functools import cache
 from typing import TYPE_CHECKING, Final, Unpack
 
@@ -22,7 +21,7 @@ from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.files.file_types import CREATE, TRUNCATE, FileError
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.calls import descriptors, paths
-from wetware.wasm.posix.calls.invocation import QUICK_CALLS_NS, FileCaller
+from wetware.wasm.posix.calls.invocation import FileCaller, attempt_of
 from wetware.wasm.posix.descriptions import Description, access_flags
 from wetware.wasm.runtime.hostcall import host_function
 from wetware.wasm.wasi import functions
@@ -169,23 +168,11 @@ class ModuleCaller(FileCaller):
 
 
 def _file_attempt(handler: Attempt, *, quick: bool) -> Attempt:
-    """Return an attempt that calls a handler of subprocesses. For `quick`, see `posix/calls/functions.py`."""
-    now = time.monotonic_ns
+    def locked(call: ModuleCaller, *arguments: int) -> int | None:
+        with call.files.store.lock:
+            return handler(call, *arguments)
 
-    def attempt(fiber: Caller, *arguments: int) -> int | None:
-        call: ModuleCaller = fiber.keep
-        if not quick:
-            call.quick_until = now() + QUICK_CALLS_NS
-        elif now() > call.quick_until or fiber.ending is not None:
-            return None
-        call.memory = fiber.memory
-        try:
-            with call.files.store.lock:
-                return handler(call, *arguments)
-        except FileError as error:
-            return error.number
-
-    return attempt
+    return attempt_of(locked, quick=quick)
 
 
 def _close_file(call: ModuleCaller, fd: int) -> int:

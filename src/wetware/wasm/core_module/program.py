@@ -76,7 +76,7 @@ class CoreModuleProgram(Program):
             from wetware.wasm.core_module.granted_files import ModuleCaller  # few programs need it
 
             fiber.keep = ModuleCaller(fiber)
-        linker.begin_instance(self._module, store.instance)
+        linker.begin_instance(self._module, store)
 
     def start_next_phase(self, _fiber: Guest, store: Store, phase: int) -> bool:
         if phase == len(self._calls):

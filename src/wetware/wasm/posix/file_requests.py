@@ -9,7 +9,7 @@ import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
-from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
+from wetware.wasm.files.file_types import FILETYPE_FIFO, IN_MEMORY_DEVICE, FileError
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
 from wetware.wasm.posix.sandbox_access import (
@@ -105,8 +105,10 @@ def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) ->
     """Open a file, but not a device, which may have no end, or a pipe, whose peer would notice."""
     kind = abi.FILETYPE_REGULAR
     with contextlib.suppress(FileError):  # `open` reports it, or creates the file
-        kind = files.stat(path).filetype
-        flags |= CREATE if write else 0  # an input then moves into its grant, whichever request changes it
+        found = files.stat(path)
+        kind = found.filetype
+        if write and found.device == IN_MEMORY_DEVICE:
+            flags |= CREATE  # an input then moves into its grant, whichever request changes it
     if kind != abi.FILETYPE_REGULAR:
         raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)
     return files.open(path, flags, read=not write, write=write)

@@ -98,7 +98,6 @@ _FILE_SYSCALLS: Final = {
     "getdents64": (217, 61),
     "fsync": (74, 82),
     "fdatasync": (75, 83),
-    "fadvise64": (221, 223),
     "preadv": (295, 69),
     "pwritev": (296, 70),
     "preadv2": (327, 286),
@@ -116,7 +115,6 @@ _WRITING_SYSCALLS: Final = {
     "symlinkat": (266, 36),
     "linkat": (265, 37),
     "utimensat": (280, 88),
-    "fallocate": (285, 47),
     "fgetxattr": (193, 10),  # reads the ACL of a file that is being replaced
 }
 _COMPILER_SYSCALLS: Final = {

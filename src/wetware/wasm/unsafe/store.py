@@ -270,7 +270,7 @@ class Instance:
     def free(self) -> None:
         """Do nothing: an instantiation borrows only the slot."""
 
-    def _find(self, name: bytes, kind: int | None) -> int:
+    def _find(self, name: bytes, kind: int) -> int:
         """Return the address of an export's `wasmtime_extern_t`, or 0 if there is none of that kind."""
         store = self.store
         extern = store._address + _EXTERN
@@ -279,12 +279,7 @@ class Instance:
             store.context, self.address, name, len(name), extern
         ):
             return 0
-        return extern if kind in (None, store._block[_EXTERN]) else 0
-
-    def _require(self, name: bytes, kind: int | None) -> int:
-        if extern := self._find(name, kind):
-            return extern
-        raise InternalError(f"the instance has no export named {name.decode()}")
+        return extern if kind == store._block[_EXTERN] else 0
 
     def memory(self, name: bytes, *, grow_by: int = 0) -> Region:
         """Return an exported memory, or an empty region if there is none or it cannot grow by some pages."""
@@ -373,9 +368,9 @@ class Linker:
         capi.functype_delete(kind)
         capi.raise_if_error(error)
 
-    def begin_instance(self, module: Module, slot: Instance) -> None:
-        """Start instantiating a module."""
-        store = slot.store
+    def begin_instance(self, module: Module, store: Store) -> None:
+        """Start creating `store.instance`."""
+        slot = store.instance
         out = store._out_pointers()
         store._linker = self, module
         # SAFETY: The store keeps the linker, the module and the slot alive.

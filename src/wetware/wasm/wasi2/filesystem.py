@@ -370,10 +370,6 @@ def _remove(name: str, caller: Caller, at: Descriptor, path: str) -> None:
     at.files.create_or_remove(name, at.number, path)
 
 
-def _remove_directory_at(caller: Caller, at: Descriptor, path: str) -> None:
-    _remove("path_remove_directory", caller, at, path)
-
-
 def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
     """Perform `unlink-file-at`. Raises `FileError`."""
     _remove("path_unlink_file", caller, at, path)
@@ -476,7 +472,9 @@ FILESYSTEM_TYPES_FUNCTIONS: Final = {
     "[method]descriptor.link-at": _function_with_error_code(_link_at),
     "[method]descriptor.open-at": _function_with_error_code(_open_at),
     "[method]descriptor.readlink-at": _function_with_error_code(read_link_at),
-    "[method]descriptor.remove-directory-at": _function_with_error_code(_remove_directory_at),
+    "[method]descriptor.remove-directory-at": _function_with_error_code(
+        functools.partial(_remove, "path_remove_directory")
+    ),
     "[method]descriptor.rename-at": _function_with_error_code(_rename_at),
     "[method]descriptor.symlink-at": _function_with_error_code(_symlink_at),
     "[method]descriptor.unlink-file-at": _function_with_error_code(unlink_file_at),

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import posixpath
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
@@ -18,6 +17,7 @@ from wetware.wasm.common.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
+from wetware.wasm.files.mounts import mount_path
 from wetware.wasm.runtime.deferred_warnings import print_warnings
 from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
@@ -353,24 +353,19 @@ def _prepare_snapshot(caller: Caller) -> str:
 
 
 def _disk_space(caller: Caller, path: str) -> str:
-    inside = f"{path.rstrip('/')}/"
-    granted = {
-        place: each.descriptor
-        for each in granted_directories(caller)
-        if inside.startswith(place := f"{posixpath.normpath('/' + each.guest.lstrip('/')).rstrip('/')}/")
-    }
-    if granted:
+    tree = tree_of(caller)
+    if tree is None:
+        return "null"
+    granted = {mount_path(each.guest): each.descriptor for each in granted_directories(caller)}
+    if (grant := caller.handles.view.mounts.grant_above(path.rstrip("/"))) is not None:
         try:
-            usage = os.fstatvfs(granted[max(granted, key=len)])
+            usage = os.fstatvfs(granted[grant])
         except OSError:
             return "null"
         return json.dumps([usage.f_blocks * usage.f_frsize, usage.f_bavail * usage.f_frsize])
-    tree = tree_of(caller)
     try:
-        space = None if tree is None else tree.storage_space_containing(path)
+        space = tree.storage_space_containing(path)
     except FileError:
-        space = None
-    if space is None:
         return "null"
     free = max(0, caller.max_memory - caller.memory_bytes) if space.writable else 0
     if space.size is not None:

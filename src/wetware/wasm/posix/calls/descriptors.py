@@ -13,7 +13,9 @@ from wetware.wasm.files.file_types import FILETYPE_FIFO, READ_LOCK, UNLOCKED, WR
 from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.files.listing import Listing
 from wetware.wasm.posix.calls.invocation import signed
+from wetware.wasm.posix.core.signals import SIGPIPE
 from wetware.wasm.posix.descriptions import PipeEnd
+from wetware.wasm.posix.host_streams import is_keyboard
 from wetware.wasm.runtime.deferred_warnings import print_warnings
 from wetware.wasm.wasi.poll import EVENT_LAYOUT, NO_CLOCK, REPORTED_WRITABLE_BYTES, parse_subscriptions
 
@@ -107,9 +109,17 @@ def _file_offset(value: int) -> int:
     return value
 
 
+def _signal_comes_first(call: FileCaller, description: object) -> bool:
+    """Return whether a pending signal must interrupt a reader, even if there is input.
+
+    Otherwise, bash would add the keys that follow a Ctrl-C to the line that it is to discard.
+    """
+    return call.process is not None and bool(call.process.pending) and is_keyboard(description)
+
+
 def fd_read(call: FileCaller, fd: int, vectors: int, count: int, done: int) -> int | None:
     description, memory = call.files.get(fd), call.memory
-    if call.signal_comes_first(description):
+    if _signal_comes_first(call, description):
         return call.wait()
     if count == 1:  # the usual case, with the checks of `_buffers`
         pointer, size = _VECTOR.unpack(memory.read(vectors, 8))
@@ -131,7 +141,7 @@ def fd_read_line(
     description, size = call.files.get(fd), 1
     call.memory.check(pointer, length)
     call.memory.check(done, 4)
-    if call.signal_comes_first(description):
+    if _signal_comes_first(call, description):
         return call.wait()
     with call.files.sandbox.lock:  # or another reader could take the line in between
         if isinstance(description, PipeEnd):
@@ -150,8 +160,8 @@ def fd_write(call: FileCaller, fd: int, vectors: int, count: int, done: int) -> 
     try:
         taken = call.files.get(fd).write(call.fiber, _gather(call, vectors, count, done))
     except FileError as error:
-        if error.number == abi.EPIPE:
-            call.on_broken_pipe()
+        if error.number == abi.EPIPE and call.process is not None:
+            call.process.raise_signal(SIGPIPE)
         raise
     if taken is None:
         return call.wait()
@@ -202,7 +212,7 @@ def _event(call: Invocation, tag: int, target: int) -> tuple[int, int, int, int]
         if tag == abi.EVENTTYPE_FD_READ:
             description = call.files.get(target)
             size = description.available(call.fiber)
-            if call.signal_comes_first(description):
+            if _signal_comes_first(call, description):
                 return None
             return None if size is None else (SUCCESS, tag, size, 0 if size else abi.EVENT_HANGUP)
         if tag == abi.EVENTTYPE_FD_WRITE:

@@ -5,9 +5,7 @@ Invariants:
 1. Every function of WASI 0.1 is replaced. These stores have no WASI state, without which wasmtime's own
    functions would abort the node.
 2. A handler returns an errno, raises `FileError`, or returns None after arranging for the fiber to be woken.
-3. Most calls are first tried inside the callback, which is faster. But the fiber is suspended at least every
-   `QUICK_CALLS_NS`, so that a row of calls without a loop can be preempted too.
-4. No call returns without announcing the signals that are pending.
+3. No call returns without announcing the signals that are pending.
 """
 
 from __future__ import annotations
@@ -20,14 +18,13 @@ from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.limit_reports import report_limit, report_once
 from wetware.wasm.posix.calls import descriptors, paths, processes, table
-from wetware.wasm.posix.calls.invocation import QUICK_CALLS_NS
+from wetware.wasm.posix.calls.invocation import attempt_of
 from wetware.wasm.runtime.hostcall import Attempt, host_function
 from wetware.wasm.wasi.functions import proc_raise, random_get, sched_yield
 from wetware.wasm.wasi.long_arguments import write_sizes, write_strings
 
 if TYPE_CHECKING:
     from wetware.wasm.posix.calls.invocation import Invocation
-    from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.unsafe.store import CoreCallback
 
 __all__ = ["HANDLERS", "host_functions"]
@@ -89,35 +86,15 @@ HANDLERS: Final[dict[str, Attempt]] = {
 }
 
 
-def _attempt(handler: Attempt, *, quick: bool) -> Attempt:
-    now = time.monotonic_ns
-
-    def attempt(fiber: Caller, *arguments: int) -> int | None:
-        call: Invocation = fiber.keep
-        if not quick:
-            call.memory, call.quick_until = fiber.memory, now() + QUICK_CALLS_NS
-        elif now() > call.quick_until or fiber.ending is not None:
-            return None
-        try:
-            errno = handler(call, *arguments)
-        except FileError as error:
-            errno = error.number
-        if call.process.pending:
-            call.announce_signals()
-        return errno
-
-    return attempt
-
-
 @cache
 def host_functions() -> dict[tuple[str, str], CoreCallback]:
     """Return the host functions, by import module and name."""
     return {
         (module, name): host_function(
             name,
-            _attempt(HANDLERS[name], quick=False),
+            attempt_of(HANDLERS[name], quick=False),
             inline=False,
-            shortcut=None if name in _NEVER_QUICK else _attempt(HANDLERS[name], quick=True),
+            shortcut=None if name in _NEVER_QUICK else attempt_of(HANDLERS[name], quick=True),
             table=parameters,
         )
         for module, parameters in ((abi.MODULE_NAME, abi.PARAMETERS), (table.MODULE_NAME, table.PARAMETERS))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING, Final, Protocol, TypedDict, Unpack
 
 from wetware.wasm.common import abi
@@ -9,8 +10,6 @@ from wetware.wasm.files.file_types import EINTR, MAX_PATH_BYTES, FileError
 from wetware.wasm.files.listing import Listings
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.calls.table import WORKING_DIRECTORY
-from wetware.wasm.posix.core.signals import SIGPIPE
-from wetware.wasm.posix.host_streams import is_keyboard
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_types import Stat
@@ -18,9 +17,10 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.process import Launch, SandboxProcess
     from wetware.wasm.posix.process_files import ProcessFiles
     from wetware.wasm.runtime.caller import Caller
+    from wetware.wasm.runtime.hostcall import Attempt
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["QUICK_CALLS_NS", "FileCaller", "Invocation", "OpenFiles", "OpenOptions", "directory", "signed"]
+__all__ = ["FileCaller", "Invocation", "OpenFiles", "OpenOptions", "attempt_of", "directory", "signed"]
 
 QUICK_CALLS_NS: Final = 1_000_000
 
@@ -33,6 +33,31 @@ def directory(fd: int) -> int | None:
 def signed(value: int, bits: int = 32) -> int:
     """Return the signed value of an argument. Handlers receive all arguments as unsigned."""
     return value - (value >> (bits - 1) << bits)
+
+
+def attempt_of(handler: Attempt, *, quick: bool) -> Attempt:
+    """Return the attempt of a host function whose handler takes the fiber's `FileCaller`.
+
+    A `quick` one is tried inside the callback, which is faster. But it declines every `QUICK_CALLS_NS`. The
+    fiber is then suspended, so that a row of calls without a loop can be preempted too.
+    """
+    now = time.monotonic_ns
+
+    def attempt(fiber: Caller, *arguments: int) -> int | None:
+        call: FileCaller = fiber.keep
+        if not quick:
+            call.memory, call.quick_until = fiber.memory, now() + QUICK_CALLS_NS
+        elif now() > call.quick_until or fiber.ending is not None:
+            return None
+        try:
+            errno = handler(call, *arguments)
+        except FileError as error:
+            errno = error.number
+        if call.process is not None and call.process.pending:
+            call.announce_signals()
+        return errno
+
+    return attempt
 
 
 class OpenOptions(TypedDict):
@@ -72,11 +97,12 @@ class OpenFiles(Protocol):
 class FileCaller:
     """What the handlers of WASI's file functions need. Only the thread that runs the fiber uses it.
 
-    The methods are those of a process without signals.
-
     Attributes:
         fiber: The module's fiber.
-        files: Its descriptors.
+        process: The process for which its calls act: its own, or its child between `vfork` and `exec`. A plain
+            module has none, and so no signals.
+        files: The descriptors of that process.
+        signal_flag: The offset of the word that announces pending signals; 0 for none.
         memory: Its linear memory.
         preopens: The name of each preopened directory, by descriptor.
         listings: The directories that it is reading.
@@ -84,14 +110,19 @@ class FileCaller:
         has_used_stderr: Whether it has written to descriptor 2.
     """
 
-    __slots__ = ("fiber", "files", "has_used_stderr", "listings", "memory", "preopens", "quick_until")
+    __slots__ = (
+        *("fiber", "files", "has_used_stderr", "listings", "memory", "preopens", "process", "quick_until"),
+        "signal_flag",
+    )
 
-    def __init__(self, fiber: Caller, files: OpenFiles, *, is_subprocess: bool = False) -> None:
+    def __init__(self, fiber: Caller, files: OpenFiles, process: SandboxProcess | None = None) -> None:
         self.fiber = fiber
+        self.process = process
+        self.signal_flag = 0
         self.files = files
         self.memory = fiber.memory
         self.preopens: dict[int, bytes] = {}
-        self.listings = Listings(HostMemory(fiber, is_subprocess=is_subprocess))
+        self.listings = Listings(HostMemory(fiber, is_subprocess=process is not None))
         self.quick_until = 0
         self.has_used_stderr = False
 
@@ -103,57 +134,36 @@ class FileCaller:
 
     def wait(self) -> int | None:
         """Return the result of a call that cannot finish yet: EINTR if a signal is pending, or else None."""
-        return None
+        if self.process is None or not self.process.pending:
+            return None
+        self.process.files.cancel_open()
+        return EINTR
 
-    def signal_comes_first(self, _description: Description, /) -> bool:
-        """Return whether a pending signal must interrupt a reader, even if there is input."""
-        return False
-
-    def on_broken_pipe(self) -> None:
-        """React to a write that fails with EPIPE."""
+    def announce_signals(self) -> None:
+        """Make the guest run its signal handlers at its next check."""
+        if self.signal_flag:  # `proc_start` has checked it, and a memory never shrinks
+            self.memory.write_u32(self.signal_flag, 1)
 
 
 class Invocation(FileCaller):
     """A core module that runs in a sandbox.
 
     Attributes:
-        process: The process for which its calls act: its own, or its child between `vfork` and `exec`.
-        files: The descriptors and the working directory of `process`.
         can_fork: See `CommandSummary`.
         is_forked: Whether it continues from a copy of its parent's memory.
-        signal_flag: The offset of the word that announces pending signals; 0 for none.
         launch: The fork or exec for which it is waiting.
     """
 
-    __slots__ = ("can_fork", "is_forked", "launch", "process", "signal_flag")
+    __slots__ = ("can_fork", "is_forked", "launch")
+    process: SandboxProcess
     files: ProcessFiles
 
     def __init__(self, fiber: Caller, process: SandboxProcess, *, can_fork: bool) -> None:
-        super().__init__(fiber, process.files, is_subprocess=True)
-        self.process = process
+        super().__init__(fiber, process.files, process)
         self.can_fork = can_fork
         self.is_forked = process.start_state is not None
-        self.signal_flag = 0
         self.launch: Launch | None = None
 
     def act_as(self, process: SandboxProcess) -> None:
         """Make the following calls act for `process`."""
         self.process, self.files = process, process.files
-
-    def wait(self) -> int | None:
-        if not self.process.pending:
-            return None
-        self.files.cancel_open()
-        return EINTR
-
-    def signal_comes_first(self, description: Description, /) -> bool:
-        # Otherwise, bash would add the keys that follow a Ctrl-C to the line that it is to discard.
-        return bool(self.process.pending) and is_keyboard(description)
-
-    def on_broken_pipe(self) -> None:
-        self.process.raise_signal(SIGPIPE)
-
-    def announce_signals(self) -> None:
-        """Make the guest run its signal handlers at its next check."""
-        if self.signal_flag:  # `proc_start` has checked it, and a memory never shrinks
-            self.memory.write_u32(self.signal_flag, 1)
