@@ -89,10 +89,8 @@ def inspect_core_module(source: bytes) -> CoreModuleSummary | list[LocalError]:
 
 def summarize(source: bytes, info: ModuleInfo) -> CoreModuleSummary:
     """Return the summary of a module that `check_runnable` has accepted."""
-    needs = module_requirements(info)
     properties = CoreModuleProperties(
-        frozenset(needs.wasi),
-        needs.exports_memory,
+        frozenset(module_requirements(info).wasi),
         defers_start=is_start_function_deferred(info),
         buffers_output=can_buffer_output(info),
     )

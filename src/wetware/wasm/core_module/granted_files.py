@@ -161,11 +161,6 @@ class ModuleCaller(FileCaller):
         if fd == abi.CHANNEL_DESCRIPTOR:
             self.shares_channel_number = False
 
-    def release(self) -> None:
-        """Close all files, because the process has ended."""
-        with self.files.store.lock:
-            self.files.store.release()
-
 
 def _file_attempt(handler: Attempt, *, quick: bool) -> Attempt:
     def locked(call: ModuleCaller, *arguments: int) -> int | None:

@@ -87,7 +87,8 @@ class CoreModuleProgram(Program):
     def release_instance(self, fiber: Guest) -> None:
         call: ModuleCaller | None = fiber.keep
         if call is not None:
-            call.release()
+            with call.files.store.lock:
+                call.files.store.release()
 
     def start_output_buffering(self, _fiber: Guest, store: Store) -> tuple[Region, int] | None:
         try:

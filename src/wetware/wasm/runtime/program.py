@@ -73,13 +73,11 @@ class CoreModuleProperties:
 
     Attributes:
         wasi: The names of the WASI preview 1 functions that it imports.
-        exports_memory: Whether it exports "memory", which every call that passes a pointer needs.
         defers_start: Whether its start function was turned into an export (`rewrites/preparation.py`).
         buffers_output: Whether an export named `BUFFER_MEMORY_EXPORT` can only be the host's own addition.
     """
 
     wasi: frozenset[str]
-    exports_memory: bool
     defers_start: bool
     buffers_output: bool
 

@@ -99,8 +99,8 @@ class FileCaller:
 
     Attributes:
         fiber: The module's fiber.
-        process: The process for which its calls act: its own, or its child between `vfork` and `exec`. A plain
-            module has none, and so no signals.
+        process: The process for which its calls act: its own, or its child between `vfork` and `exec`.
+            A plain module has none, and so no signals.
         files: The descriptors of that process.
         signal_flag: The offset of the word that announces pending signals; 0 for none.
         memory: Its linear memory.
