@@ -89,7 +89,11 @@ COMMANDS = [
     *("lock 0 7fffffffffffffff 7fffffffffffffff", "blocking 0", "access", "number", "describe", "zone 0 UTC"),
     *("zone ffffffffffffffff CET-1CEST,M3.5.0,M10.5.0/3", "zone 8000000000000000 Asia/Tokyo", "pipe", "pipe"),
     *("pipe", "pipe", "write-end", "write-end", "write-end", "write-end", "lost", "unknown"),
-    *("list-mounts", "list-mounts", "own-files", "usage", "mkfifo 1b6"),
+    *("list-mounts", "list-mounts", "own-files", "usage", "mkfifo 1b6", "ranges 0", "preopened", "part 0 0"),
+    *(
+        f"copy-input {name}{COMMAND_PREFIX}{to}"
+        for name, to in [("file", "/tmp/a"), ("tmp/a", ".."), ("", "")]
+    ),
 ]
 FIXED_ADDRESSES = {4: [(127, 0, 0, 1), (127, 0, 0, 1), (0, 0, 0, 0)], 8: [(0,) * 7 + (1,), (0,) * 8]}
 """The only IP addresses that a guest names, so that even a broken check sends nothing off this machine."""

@@ -122,6 +122,16 @@ async def test_snippet_after_an_installation_has_the_module_its_variables_and_op
         assert (result.stdout, result.value, session.losses) == ("6\n", "ab", ())
 
 
+@pytest.mark.usefixtures("shapes")
+async def test_transaction_keeps_its_lock_across_a_link(node):
+    connect = "import sqlite3; db = sqlite3.connect('a.db', timeout=0)\n"
+    async with node.interpreter(installable=["shapes"], **LONG) as session:
+        assert (await session.run(f"{connect}db.execute('begin exclusive')\nNone")).ok
+        assert (await session.run("%pip install shapes\nimport shapes")).ok
+        other = await session.commands.run(["python", "-c", f"{connect}db.execute('create table t(x)')"])
+        assert "database is locked" in other.stderr
+
+
 @pytest.mark.parametrize(
     ("line", "options"),
     [

@@ -174,6 +174,14 @@ async def test_data_file_or_input_in_a_read_only_grant_stays_in_memory(node, pro
     assert not [*project.iterdir()]
 
 
+async def test_data_file_is_never_copied_into_the_working_directory(node):
+    ask = "from wetware.guest.runner.file_control import copy_input; copy_input('a.py', '/app')"
+    async with node.interpreter() as python:
+        await value_of(python, "os.mkdir('app'); os.chdir('app')")
+        await value_of(python, ask, files={f"{DATA_FILE_PREFIX}a.py": ""})
+        assert await python.files.list("/app") == []
+
+
 async def test_input_is_found_through_a_granted_link_and_refused_below_a_file(node, project, dirs):
     (project / "v2").mkdir()
     (project / "current").symlink_to("v2")
