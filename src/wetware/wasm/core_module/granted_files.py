@@ -48,7 +48,7 @@ def _has_stream(fiber: Caller, fd: int) -> bool:
 
 
 class GrantedFiles:
-    """The `OpenFiles` of a plain module. Callers hold the store's lock.
+    """The `OpenFiles` of a plain module. Calls with a path need the store's lock.
 
     Attributes:
         store: The granted directories.
@@ -162,12 +162,14 @@ class ModuleCaller(FileCaller):
             self.shares_channel_number = False
 
 
-def _file_attempt(handler: Attempt, *, quick: bool) -> Attempt:
+def _locked(handler: Attempt) -> Attempt:
+    """Return a handler that holds the store's lock. A `Description` takes that by itself."""
+
     def locked(call: ModuleCaller, *arguments: int) -> int | None:
         with call.files.store.lock:
             return handler(call, *arguments)
 
-    return attempt_of(locked, quick=quick)
+    return locked
 
 
 def _close_file(call: ModuleCaller, fd: int) -> int:
@@ -210,17 +212,17 @@ def _renumber(call: ModuleCaller, source: int, target: int) -> int | None:
 def _attempt(name: str, *, quick: bool) -> Attempt:
     """Return the attempt of a function, which serves either a stream or a file."""
     if name in paths.HANDLERS or name == "fd_renumber":
-        return _file_attempt(paths.HANDLERS.get(name, _renumber), quick=quick)
-    on_file = _file_attempt(_close_file if name == "fd_close" else descriptors.HANDLERS[name], quick=quick)
+        return attempt_of(_locked(paths.HANDLERS.get(name, _renumber)), quick=quick)
+    on_file = attempt_of(_close_file if name == "fd_close" else descriptors.HANDLERS[name], quick=quick)
     on_stream = _close_stream if name == "fd_close" else functions.stream_handler(name)
-    opens_channel = name in _CHANNEL_FUNCTIONS
-    prefers_directory = name in _DIRECTORY_FUNCTIONS
 
     def attempt(fiber: Caller, fd: int, *arguments: int) -> int | None:
         call: ModuleCaller = fiber.keep
-        if opens_channel and fd == abi.CHANNEL_DESCRIPTOR and call.shares_channel_number:
+        if fd in call.files.table and (fd != abi.CHANNEL_DESCRIPTOR or name in _DIRECTORY_FUNCTIONS):
+            return on_file(fiber, fd, *arguments)
+        if name in _CHANNEL_FUNCTIONS and call.shares_channel_number:
             fiber.open_channel(fd)
-        if not _has_stream(fiber, fd) or (prefers_directory and fd in call.files.table):
+        if not _has_stream(fiber, fd):
             return on_file(fiber, fd, *arguments)
         return None if quick else on_stream(fiber, fd, *arguments)
 
