@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from wetware.wasm.runtime.engine import Engine, Module
+    from wetware.wasm.runtime.wasi_setup import WasiSetup
     from wetware.wasm.unsafe.store import CoreCallback
 
 __all__ = ["Linkage"]
@@ -58,11 +59,11 @@ class Linkage:
 
         return _extended(self._shared, file_functions(inline=self._inline))
 
-    def linker(self, *, has_files: bool, is_long: bool) -> Linker:
-        """Return the linker for a process with granted directories, or one whose `WasiSetup.is_long`."""
-        linker = self._with_files if has_files else self._shared
-        if not is_long:
+    def linker_for(self, setup: WasiSetup | None) -> Linker | None:
+        """Return a process's linker, or None if the result of `link` suits it."""
+        linker = self._with_files if setup is not None and setup.directories else None
+        if setup is None or not setup.is_long:
             return linker
         from wetware.wasm.wasi.long_arguments import argument_functions  # few programs need it
 
-        return _extended(linker, argument_functions())
+        return _extended(linker or self._shared, argument_functions())

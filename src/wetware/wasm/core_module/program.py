@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.wasm.runtime.caller import Guest
     from wetware.wasm.runtime.engine import Engine, Module
     from wetware.wasm.unsafe.memory import Region
-    from wetware.wasm.unsafe.store import Linker, Store
+    from wetware.wasm.unsafe.store import Store
 
 __all__ = ["CoreModuleProgram"]
 
@@ -55,21 +55,15 @@ class CoreModuleProgram(Program):
         self._module = module
         self._linked = linkage.link(module)
 
-    def _own_linker(self, fiber: Guest) -> Linker | None:
-        """Return a process's linker, or None if the imports that were resolved in advance suit it."""
-        if fiber.wasi is None or not (fiber.has_files or fiber.wasi.is_long):
-            return None
-        return self._linkage.linker(has_files=fiber.has_files, is_long=fiber.wasi.is_long)
-
     def precompile_helpers(self, fiber: Guest) -> None:
-        self._own_linker(fiber)
+        self._linkage.linker_for(fiber.wasi)
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         if fiber.wasi is not None:
             fiber.wasi.apply(store)
         elif self.uses_native_wasi:  # or wasmtime's functions would abort the node
             store.set_wasi()
-        if (linker := self._own_linker(fiber)) is None:
+        if (linker := self._linkage.linker_for(fiber.wasi)) is None:
             self._linked.begin_instance(store)
             return
         if fiber.has_files:
