@@ -73,13 +73,11 @@ class CoreModuleProperties:
 
     Attributes:
         wasi: The names of the WASI preview 1 functions that it imports.
-        exports_memory: Whether it exports "memory", which every call that passes a pointer needs.
         defers_start: Whether its start function was turned into an export (`rewrites/preparation.py`).
         buffers_output: Whether an export named `BUFFER_MEMORY_EXPORT` can only be the host's own addition.
     """
 
     wasi: frozenset[str]
-    exports_memory: bool
     defers_start: bool
     buffers_output: bool
 
@@ -288,16 +286,8 @@ class Program:
         """Return a function that delivers a signal to a running process, or None if that is unsupported."""
         return None
 
-    def memory_map_count_of(self, _fiber: Guest) -> int:
-        """Return the maximum number of memory maps that a process needs."""
-        return self.maps
-
-    def uses_descriptor_router(self, _fiber: Guest) -> bool:
-        """Return whether a process's file calls go through a router (`wasi/descriptor_router.py`)."""
-        return False
-
     def precompile_helpers(self, fiber: Guest) -> None:
-        """Compile the helper modules that a process needs now, so that starting it compiles nothing."""
+        """Create the callbacks that a process needs now, so that its start needs no executable memory."""
 
     def begin_instance(self, fiber: Guest, store: Store) -> None:
         """Set up a process's new store, and start the first instantiation. Raises `LocalError`."""
