@@ -26,7 +26,7 @@ class Seat:
 
 class Room:
     def __init__(self, on_close=None):
-        self._listeners = []
+        self._listeners = set()
         self._tasks = []
         if on_close:
             atexit.register(lambda: asyncio.run(on_close("closed")))
@@ -50,6 +50,10 @@ class Room:
 
     async def count_seats(self, other):
         return len((await other.seats(2))["seats"])
+
+    def toggle(self, listener):
+        self._listeners ^= {listener}
+        return len(self._listeners)
 
     def bug(self):
         return None + 1
@@ -107,6 +111,21 @@ def test_callbacks_keep_their_order_when_their_call_returns(client):
     with client.actor(Room) as room:
         room.flood(heard.put, 500)
         assert [heard.get() for _ in range(500)] == [*range(500)]
+
+
+def test_callbacks_that_call_the_actor_during_a_burst_start_in_order(client):
+    heard = queue.SimpleQueue()
+
+    def listen(number):
+        heard.put(number)
+        if number == 0:
+            room.call(listener, "again")
+
+    listener = exported(listen)
+    with client.actor(Room) as room:
+        room.flood(listener, 200)
+        assert [heard.get() for _ in range(201)] == [*range(200), "again"]
+        assert [room.toggle(listener) for _ in range(3)] == [1, 0, 1]
 
 
 def test_actor_can_be_sent_granted_leashed_linked_and_stopped(client):

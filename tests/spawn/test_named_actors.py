@@ -50,7 +50,7 @@ class Till:
         return Bill(PRICE, DAY)
 
     def mixed(self):
-        return [(PRICE, "4.90"), {PRICE: {DAY}}, Path("a"), range(2), Decimal("NaN"), Counter("a")]
+        return [(PRICE, "4.90"), {(PRICE, 1): {DAY}}, Path("a"), range(2), Decimal("NaN"), Counter("a")]
 
     def prices(self):
         yield PRICE
@@ -90,13 +90,14 @@ async def test_arguments_keep_their_types_without_a_warning(till, caplog):
     assert await till.total(Decimal(19), postage=PRICE) == Decimal("23.90")
     values = (1, DAY), {PRICE}, Counter("a")
     assert await till.show(*values, due=PRICE) == repr([*values, PRICE])
+    assert await till.show(Bill(PRICE, DAY)) == repr([{"total": PRICE, "day": DAY}])
     assert not caplog.records
 
 
 @pytest.mark.slow
 async def test_only_the_decimals_of_results_change(till):
     assert await till.bill() == {"total": PRICE, "day": "2027-01-04"}
-    assert await till.mixed() == [[PRICE, "4.90"], {PRICE: ["2027-01-04"]}, "a", [0, 1], "NaN", {"a": 1}]
+    assert await till.mixed() == [[PRICE, "4.90"], {(PRICE, 1): ["2027-01-04"]}, "a", [0, 1], "NaN", {"a": 1}]
     assert [each async for each in await till.prices()] == [PRICE]
     found = await till.with_handle()
     assert await found["till"].total(found["due"], PRICE) == 2 * PRICE
@@ -139,6 +140,15 @@ async def test_types_pass_a_leash_and_an_actors_own_lookup(node, till):
     await node.cap_store.set("leashed", leash(till, only=["total"]))
     async with await node.actor(Till, cap_store=True) as asker:
         assert await asyncio.gather(asker.ask("till"), asker.ask("leashed")) == ["Decimal('23.90')"] * 2
+
+
+async def test_approved_call_has_only_the_plain_data_that_its_approver_has_seen(node, till):
+    seen = []
+    await node.cap_store.set("asking", leash(till, ask=lambda call: seen.append(call.arguments) is None))
+    asking = await node.cap_store.get("asking")
+    assert await asking.show(PRICE, (1,)) == "['4.90', [1]]"
+    assert seen == [("4.90", [1])]
+    assert (await asking.show(PRICE, print)).startswith("['4.90', <Proxy")
 
 
 LOOKING_UP = """

@@ -19,8 +19,7 @@ from wetware.api.shared_client import close_soon, wait_for_dropped
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
 from wetware.blocking import call_on, close_at_exit
-from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
-from wetware.kept.records import NoSandboxError, SandboxBusyError, check_key
+from wetware.errors import ClosedError, LocalError, RemoteError, SandboxBusyError, WetwareError
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.function_calls import call_function
 from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
@@ -87,6 +86,8 @@ def _check_options(options: SandboxOptions) -> None:
     check_session_arguments(_spec_of(options), SandboxOptions, "Sandbox")
     given = {name for name, value in options.items() if value is not None}
     for name in {"name", "id", "template"} & given:
+        from wetware.kept.records import check_key  # a default sandbox starts without it
+
         check_key(name, cast("str", options.get(name)))
         if name != "template" and not options.get(name):
             raise LocalError(f"the sandbox's {name} is empty: give it one, or leave the option out")
@@ -366,6 +367,8 @@ class AsyncSandbox:
     async def kill(self) -> None:
         """End it, and delete its saved state, even if it is closed."""
         if self._is_stored:
+            from wetware.kept.records import NoSandboxError
+
             self._core.reopen()
             with suppress(NoSandboxError):
                 await self._use(lambda _backend: self._core.close(delete=True))

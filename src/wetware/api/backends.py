@@ -14,8 +14,7 @@ import time
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack
 
-from wetware.errors import LocalError, WetwareError
-from wetware.kept.records import NoSandboxError, SandboxBusyError, StateLostError
+from wetware.errors import LocalError, SandboxBusyError, WetwareError
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
@@ -151,6 +150,8 @@ class SessionBackend:
     def _raise_losses(self) -> None:
         # The error of a host function goes to the sandbox's code, and not to its owner.
         if (losses := self._lost_state) and not self._snippets & _ENCLOSING.get():
+            from wetware.kept.records import StateLostError  # a default sandbox starts without it
+
             self._python.life.acknowledge(losses)
             raise StateLostError.of_losses(losses)
 
@@ -334,6 +335,7 @@ class KeptBackend:
 
     async def close(self, *, delete: bool) -> None:
         from wetware.kept.client import RelayedSandbox
+        from wetware.kept.records import NoSandboxError, StateLostError
 
         if self._renewing is not None:
             self._renewing.cancel()

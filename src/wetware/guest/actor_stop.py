@@ -4,8 +4,9 @@ The creator's request is a call of the actor's own capability, so the creator's 
 
 Invariants:
 
-1. A shielded call that has begun ends before the program does. Later ones are refused, or the wait might
-   never end. Other calls are still served meanwhile, because a shielded one may be waiting for them.
+1. A shielded call that has begun ends before the program does. Other calls are still served meanwhile,
+   because it may be waiting for them. New shielded ones first wait `HOLD_SECONDS`, or under a steady load
+   one would always be running.
 2. Then the actor's supervisors stop their children. Cancelling their tasks would kill those at once.
 3. After that, no call begins. So an `atexit` function sees each change that a caller was told of.
 4. A call that is refused or cut off raises `BrokenError`, as after a kill.
@@ -14,6 +15,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import enum
 import sys
 from typing import TYPE_CHECKING, Final
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["StopGate"]
 
+HOLD_SECONDS: Final = 1.0
 _STOPPING_MESSAGE: Final = "the actor's creator is stopping it"
 
 
@@ -53,25 +56,35 @@ class StopGate:
         if is_creator and method == STOP:
             if self._phase is _Phase.SERVING:
                 self._phase = _Phase.DRAINING
+                self._note_if_drained()
                 self._stopping = asyncio.create_task(self._stop())
             return {"result": b"null"}
-        if self._phase is _Phase.STOPPED or (self._phase is _Phase.DRAINING and is_shielded):
-            raise DisconnectedError(_STOPPING_MESSAGE)
-        self._shielded_calls += is_shielded
         try:
-            return await handle()
+            await self._admit(is_shielded=is_shielded)
+            self._shielded_calls += is_shielded
+            try:
+                return await handle()
+            finally:
+                self._shielded_calls -= is_shielded
+                self._note_if_drained()
         except asyncio.CancelledError:
             if self._stopped.is_set():  # the end of the program cancels all tasks
                 raise DisconnectedError(_STOPPING_MESSAGE) from None
             raise
-        finally:
-            self._shielded_calls -= is_shielded
-            if self._phase is _Phase.DRAINING and not self._shielded_calls:
-                self._drained.set()
+
+    async def _admit(self, *, is_shielded: bool) -> None:
+        if is_shielded and self._phase is _Phase.DRAINING:
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._drained.wait(), HOLD_SECONDS)
+        if self._phase is _Phase.STOPPED or (is_shielded and self._drained.is_set()):
+            raise DisconnectedError(_STOPPING_MESSAGE)
+
+    def _note_if_drained(self) -> None:
+        if self._phase is _Phase.DRAINING and not self._shielded_calls:
+            self._drained.set()
 
     async def _stop(self) -> None:
-        if self._shielded_calls:
-            await self._drained.wait()
+        await self._drained.wait()
         if supervisors := sys.modules.get("wetware.pool.supervisor"):  # few actors load it
             await supervisors.stop_all_supervisors()
         self._phase = _Phase.STOPPED

@@ -33,6 +33,7 @@ import time
 from collections.abc import Collection, Mapping
 from copy import copy
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, cast
 
 from wetware.base.keyword_arguments import to_seconds
@@ -68,7 +69,14 @@ from wetware.spawn.calls.decorated import open_signature
 from wetware.spawn.calls.error_messages import shown_message
 from wetware.spawn.calls.exports import LocalExports, Proxy
 from wetware.spawn.calls.generators import CLOSE, NEXT_ITEM
-from wetware.spawn.calls.handles import HAS_HANDLES, description_of, placing, take_places
+from wetware.spawn.calls.handles import (
+    HAS_HANDLES,
+    MAX_HANDLES,
+    NO_SHAPES,
+    description_of,
+    placing,
+    take_places,
+)
 from wetware.spawn.calls.host_objects import as_capability, exported_method_names
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES, MAX_DECODED_BYTES
 from wetware.spawn.calls.typed import converting_arguments, with_built_size
@@ -480,6 +488,7 @@ class Leash:
                 local_approval_requests().drop(self)
             raise
         if answer is True:
+            _withhold_shapes(crossing)
             return self._forward_or_respond(crossing, info, decoded, "")
         detail = f": {answer}" if isinstance(answer, str) and answer else ""
         return self._forward_or_respond(
@@ -647,6 +656,24 @@ def _decode_call(
     # Their plain data is measured, because a record or a set would hide its contents.
     size = yield from measuring((params.method, packed.plain))
     return params.method, _TypedArguments(*arguments), built + size
+
+
+def _withhold_shapes(crossing: Crossing) -> None:
+    """Remove the types that a call offers to an actor. Its approver has judged only the plain data."""
+    if (crossing.interface_id, crossing.method_id) != _CALL:
+        return
+    received = crossing.params
+    params = received.root(HostObject_CallParams)
+    if params.shapes and params.shapes != NO_SHAPES:
+        plain = HostObject_CallParams.new(
+            method=params.method,
+            arguments=params.arguments,
+            number=params.number,
+            handles=[*islice(params.handles, MAX_HANDLES)],
+        )
+        crossing.content = forwarded = cast("MessageBuilder", plain._m).reader()  # noqa: SLF001 - of the wire layer
+        forwarded.sender = received.sender
+        forwarded.tag = received.tag
 
 
 def _identity_of(crossing: Crossing, info: MethodInfo | None, decoded: object) -> str:

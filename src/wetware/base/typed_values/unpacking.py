@@ -49,7 +49,7 @@ class Unpacker:
     Args:
         restore: builds the classes that the receiver has named.
         plain_numbers: whether numpy's scalars become Python's, which cannot overflow.
-        only_decimals: whether any other type is refused.
+        only_decimals: whether other types are refused, except tuples, which keys can be.
 
     Attributes:
         budget: has the estimated memory of what it has built.
@@ -101,7 +101,7 @@ class Unpacker:
                         row[name] = item
                 return [*rows]
             case ["as", list(header), inner] if all(map(_is_detail, header)):
-                if self._only_decimals and header != ["decimal"]:
+                if self._only_decimals and header not in (["decimal"], ["tuple"]):
                     raise ValueError("it has a type that its receiver has not asked for")
                 self.budget.spend(_OBJECT_BYTES * len(values))
                 parts = yield from self._column(values, inner, depth + 1)

@@ -352,12 +352,13 @@ async def call_over_rpc(
             raise not_an_object(error) from None
     if shapes and reply.raised in ("", HAS_HANDLES) and not _shape_of(reply) and b'["decimal"]' in shapes:
         warn_of_decimal()  # the callee is not a typed actor
-    if handles and reply.raised == "TypeError" and explained(reply.message) != reply.message:
+    is_refused = handles and reply.raised == "TypeError" and not getattr(reply, "traceback", "")
+    if is_refused and explained(reply.message) != reply.message:
         raise RefusedHandleError(
             "the receiver of this call cannot take a handle: it is a component, or it or a node on the way "
             "needs wetware 0.4"
         )
-    if handles and reply.raised == "TypeError" and NEEDS_HINT in reply.message:
+    if is_refused and NEEDS_HINT in reply.message:
         raise RefusedHandleError(reply.message)
     return reply
 

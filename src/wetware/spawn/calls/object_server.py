@@ -136,9 +136,12 @@ class _Heritage(NamedTuple):
         return held if self.caller is None else self.caller().adopt(held)
 
 
-def called_in_threads(held: Client | Server, threads: ThreadCaller) -> Client | Server:
-    """Return a capability whose plain functions run in `threads`, unless it has its own, or has none here."""
-    return _Heritage((), threads, None).adopt(held)
+def called_in_threads(held: Client | Server, threads: ThreadCaller, default_slots: int) -> Client | Server:
+    """Return a copy of an exported object whose plain functions run in `threads`; change a leashed one."""
+    adopted = _Heritage((), threads, None).adopt(held)
+    if isinstance(held, ExportedObject) and not held._shares_slots:  # noqa: SLF001 - of this file
+        cast("ExportedObject", adopted).share_slots(asyncio.Semaphore(default_slots))
+    return adopted
 
 
 def _behind_leashes(held: Client | Server) -> ExportedObject | None:

@@ -8,7 +8,7 @@ Invariants:
 
 1. A callee of any other kind or version, and a leash, get exactly what an untyped call would give them.
 2. Whatever an untyped call can deliver is delivered: an argument that cannot keep its type is plain data.
-3. A reply's shape is hostile input, from which nothing but decimals is built.
+3. A reply's shape is hostile input, from which only decimals are built, and the tuples of keys.
 
 Tests: `tests/spawn/test_named_actors.py`.
 """
@@ -101,6 +101,8 @@ def _outline(plain: object) -> object:
 def _outline_of_key(key: object) -> object:
     if type(key) in SCALAR_TYPES:
         return key
+    if type(key) is tuple:
+        return tuple(map(_outline_of_key, key))
     number = _outline(key)
     return Packed(key) if number is None else number
 
