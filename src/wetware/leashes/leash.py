@@ -664,7 +664,7 @@ def _withhold_shapes(crossing: Crossing) -> None:
         return
     received = crossing.params
     params = received.root(HostObject_CallParams)
-    if params.shapes and params.shapes != NO_SHAPES:
+    if bytes(params.shapes) not in (b"", NO_SHAPES):
         plain = HostObject_CallParams.new(
             method=params.method,
             arguments=params.arguments,
