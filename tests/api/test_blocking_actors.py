@@ -75,6 +75,8 @@ def test_methods_returned_objects_and_streams_block(client):
         with pytest.raises(TypeError, match="unsupported operand") as caught:
             room.bug()
         assert "None + 1" in str(caught.value.__cause__)
+        with pytest.raises(AttributeError, match="only methods"):
+            room.total = 5
         assert "seats" in dir(room)
         assert str(inspect.signature(room.seats)) == "(count: int = 1)"
         assert len(asyncio.run(Proxy(room).seats(2))["seats"]) == 2

@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import sys
 import threading
 import time
 from functools import partial
@@ -43,6 +44,9 @@ class Ledger:
     @shielded
     def approve(self):
         self._approved.set()
+
+    def quit(self):
+        sys.exit(3)
 
     async def poll(self, on_start):
         await on_start()
@@ -98,7 +102,6 @@ async def test_block_runs_atexit_functions_after_the_earlier_calls(start, tmp_pa
     heard = []
     async with await start("ledger", heard.append, stop_timeout=GENEROUS, isolation=isolation) as ledger:
         calls = [asyncio.create_task(ledger.note(str(number))) for number in range(2000)]
-        await asyncio.sleep(0)
     await asyncio.gather(*calls)
     assert (tmp_path / "ledger").read_text() == " ".join(map(str, range(2000)))
     assert (heard, process_of(ledger).reason) == (["ledger"], Exited(0))
@@ -126,6 +129,17 @@ async def test_stop_waits_for_a_shielded_call_and_breaks_the_others(start, tmp_p
     with pytest.raises(BrokenError, match="exited with code 0"):
         await poll
     assert (tmp_path / "ledger").read_text() == "withdrawn deposited"
+
+
+async def test_atexit_function_can_make_calls_after_a_method_has_exited(start):
+    heard = []
+    ledger = await start("ledger", heard.append)
+    started = asyncio.Event()
+    poll = asyncio.create_task(ledger.poll(started.set))
+    await started.wait()
+    ends = await asyncio.gather(ledger.quit(), ledger.note("too late"), poll, return_exceptions=True)
+    assert all(isinstance(each, BrokenError) for each in ends), ends
+    assert (await process_of(ledger).monitor(), heard) == (Exited(3), ["ledger"])
 
 
 async def test_other_holder_cannot_stop_it(start):

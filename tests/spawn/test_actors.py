@@ -325,6 +325,7 @@ async def test_completion_and_help_show_the_methods_of_the_class(node):
             assert "double(order: " in pydoc.plain(pydoc.render_doc(shown))
             assert "Return an order of twice the total." in pydoc.render_doc(shown)
         assert "misspelt" in repr(room.misspelt)
+        assert not hasattr(room, "getdoc")
     assert Actor.__doc__.startswith("The proxy for an object")
 
 

@@ -62,8 +62,8 @@ class Till:
         raise DeclinedError(PRICE)
 
     async def ask(self, name):
-        async with connect() as host:
-            return repr(await (await host.cap_store.get(name)).total(Decimal(19), PRICE))
+        host = await connect()
+        return repr(await (await host.cap_store.get(name)).total(Decimal(19), PRICE))
 
     async def forward(self, other):
         return await other.total(Decimal(19), PRICE)

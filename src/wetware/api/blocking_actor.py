@@ -58,8 +58,7 @@ class _Origin:
         """Raise `LocalError` in a forked child, in which a call would wait for the parent's event loop."""
         if os.getpid() != self._pid:
             raise LocalError(
-                "cannot use an actor or a handle from before a fork: start the actor in this process, or "
-                "find it by name in the capability store"
+                "cannot use an actor or a handle from before a fork: start the actor in this process"
             )
 
 
@@ -105,9 +104,17 @@ class BlockingProxy(Proxy):
         self._inner = inner
 
     def __getattr__(self, name: str) -> Any:  # type: ignore[explicit-any]  # only its object knows
+        if isinstance(self, Actor):
+            self._check_name(name)
+            return method_of(_call, self, name, ActorMethod)
         if name.startswith("_"):
             raise AttributeError(f"a capability has no attribute {name!r}")
-        return method_of(_call, self, name, ActorMethod if isinstance(self, Actor) else None)
+        return method_of(_call, self, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if not name.startswith("_"):
+            raise AttributeError(f"cannot set {name!r}, because a capability has only methods: call one")
+        super().__setattr__(name, value)
 
     def __call__(self, /, *args: object, **named: object) -> Any:  # type: ignore[explicit-any]  # as above
         return _call(self, "", *args, **named)

@@ -99,8 +99,28 @@ def _failure(error: Exception) -> list[str]:
     return [base, summary.encode(errors="backslashreplace").decode(), traceback_of(error)]
 
 
+class _MethodExit(SystemExit):
+    """Leaves the event loop after a method has called `sys.exit`."""
+
+
+async def _exit_from_method(end: SystemExit) -> None:
+    """End the process without answering a call, and without waiting for any task."""
+    if not atexit._ncallbacks():  # noqa: SLF001 - there is no other way
+        _exit(end)
+
+    def leave_loop() -> None:  # `atexit` functions cannot use `asyncio.run` inside it
+        raise _MethodExit(end.code)
+
+    THIS_ACTOR.is_ending = True
+    asyncio.get_running_loop().call_soon(leave_loop)
+    try:
+        await asyncio.Event().wait()
+    finally:
+        THIS_ACTOR.check_not_ending()
+
+
 def _exit(end: SystemExit) -> None:
-    """End the process, even during a call, which an orderly end of the loop would answer as cancelled."""
+    """Run the `atexit` functions, and end the process. The usual end would first wait for all threads."""
     code = exit_code(end)
     atexit._run_exitfuncs()  # noqa: SLF001 - as `end_program` does
     flush_files()
@@ -123,6 +143,11 @@ async def _serve() -> None:
 def main() -> None:
     """Serve the actor until its process is killed, or its creator stops it."""
     IN_ACTOR[0] = True
-    THIS_ACTOR.exit = _exit
-    asyncio.run(_serve())
-    _exit(SystemExit(0))  # the usual end would first wait for all threads
+    THIS_ACTOR.exit = _exit_from_method
+    with asyncio.Runner() as runner:
+        try:
+            runner.run(_serve())
+        except _MethodExit as end:
+            runner.get_loop().close()
+            _exit(end)
+    _exit(SystemExit(0))

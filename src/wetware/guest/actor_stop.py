@@ -16,12 +16,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import enum
 import sys
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.spawn.calls.actor_role import STOP
+from wetware.spawn.calls.actor_role import STOP, THIS_ACTOR
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -29,14 +28,6 @@ if TYPE_CHECKING:
 __all__ = ["StopGate"]
 
 HOLD_SECONDS: Final = 1.0
-_STOPPING_MESSAGE: Final = "the actor's creator is stopping it"
-
-
-class _Phase(enum.Enum):
-    SERVING = enum.auto()
-    DRAINING = enum.auto()
-    """The stop waits for shielded calls, and for supervisors."""
-    STOPPED = enum.auto()
 
 
 class StopGate:
@@ -44,48 +35,39 @@ class StopGate:
 
     def __init__(self, stopped: asyncio.Event) -> None:
         self._stopped = stopped
-        self._phase = _Phase.SERVING
         self._shielded_calls = 0
-        self._drained = asyncio.Event()
         self._stopping: asyncio.Task[None] | None = None
+        self._drained = asyncio.Event()  # set once it is stopping, and no shielded call runs
 
     async def serve(
         self, handle: Callable[[], Awaitable[object]], method: str, *, is_creator: bool, is_shielded: bool
     ) -> object:
         """Return the reply from `handle()`, unless the call is the request to stop, or comes too late."""
         if is_creator and method == STOP:
-            if self._phase is _Phase.SERVING:
-                self._phase = _Phase.DRAINING
-                self._note_if_drained()
-                self._stopping = asyncio.create_task(self._stop())
+            self._stopping = self._stopping or asyncio.create_task(self._stop())
+            self._note_if_drained()
             return {"result": b"null"}
-        try:
-            await self._admit(is_shielded=is_shielded)
-            self._shielded_calls += is_shielded
-            try:
-                return await handle()
-            finally:
-                self._shielded_calls -= is_shielded
-                self._note_if_drained()
-        except asyncio.CancelledError:
-            if self._stopped.is_set():  # the end of the program cancels all tasks
-                raise DisconnectedError(_STOPPING_MESSAGE) from None
-            raise
-
-    async def _admit(self, *, is_shielded: bool) -> None:
-        if is_shielded and self._phase is _Phase.DRAINING:
+        if not is_shielded:
+            return await handle()
+        if self._stopping is not None:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._drained.wait(), HOLD_SECONDS)
-        if self._phase is _Phase.STOPPED or (is_shielded and self._drained.is_set()):
-            raise DisconnectedError(_STOPPING_MESSAGE)
+            if self._drained.is_set():
+                raise DisconnectedError("the actor's creator is stopping it")
+        self._shielded_calls += 1
+        try:
+            return await handle()
+        finally:
+            self._shielded_calls -= 1
+            self._note_if_drained()
 
     def _note_if_drained(self) -> None:
-        if self._phase is _Phase.DRAINING and not self._shielded_calls:
+        if self._stopping is not None and not self._shielded_calls:
             self._drained.set()
 
     async def _stop(self) -> None:
         await self._drained.wait()
         if supervisors := sys.modules.get("wetware.pool.supervisor"):  # few actors load it
             await supervisors.stop_all_supervisors()
-        self._phase = _Phase.STOPPED
+        THIS_ACTOR.is_ending = True
         self._stopped.set()

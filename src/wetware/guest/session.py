@@ -23,7 +23,7 @@ import contextlib
 import gc
 import os
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cast, overload
@@ -321,9 +321,27 @@ _logins: Final[dict[asyncio.AbstractEventLoop, asyncio.Event]] = {}
 """For each loop in which a call of a granted object is logging in, an event that is set afterwards."""
 
 
-@contextlib.asynccontextmanager
-async def connect(*, seconds: float = LOGIN_TIMEOUT_SECONDS) -> AsyncIterator[Host]:
-    """Connect to the host and log in. Nested and successive `async with` blocks share one connection.
+class _Connecting(contextlib.AsyncContextDecorator):
+    """The result of `connect`, which can be awaited or entered."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._blocks: list[contextlib.AbstractAsyncContextManager[Host]] = []
+
+    def __await__(self) -> Generator[object, None, Host]:
+        return _log_in(self._seconds).__await__()
+
+    async def __aenter__(self) -> Host:
+        block = (await self)._block()  # noqa: SLF001 - of this file
+        self._blocks.append(block)
+        return await block.__aenter__()
+
+    async def __aexit__(self, *_error: object) -> None:
+        await self._blocks.pop().__aexit__(None, None, None)
+
+
+def connect(*, seconds: float = LOGIN_TIMEOUT_SECONDS) -> _Connecting:
+    """Connect to the host and log in. All `async with` blocks share one connection, as does `await`.
 
     Raises:
         LocalError: The program already uses the raw channel (`guest/channel.py`), or is connected in another
@@ -331,8 +349,7 @@ async def connect(*, seconds: float = LOGIN_TIMEOUT_SECONDS) -> AsyncIterator[Ho
         BrokenError: The host does not respond, or the process was spawned without a channel.
         TimeoutError: The login took longer than `seconds`.
     """
-    async with (await _log_in(seconds))._block() as host:  # noqa: SLF001 - of this file
-        yield host
+    return _Connecting(seconds)
 
 
 def granted(name: str) -> GrantedObject:

@@ -88,9 +88,13 @@ class Actor(Proxy, Generic[_Handle_co]):
     _stop_timeout: float | None
 
     def __getattr__(self, name: str) -> Any:  # only its class knows what a method returns
-        if name.startswith("_"):
-            raise AttributeError(f"an actor has no attribute {name!r}")
+        self._check_name(name)
         return method_of(_call_actor, self, name, ActorMethod)
+
+    def _check_name(self, name: str) -> None:
+        # IPython's `?` calls `getdoc` if an object has it.
+        if name.startswith("_") or (name == "getdoc" and not hasattr(self._actor_class, name)):
+            raise AttributeError(f"an actor has no attribute {name!r}")
 
     def __dir__(self) -> list[str]:
         return method_names(self._actor_class)
@@ -108,7 +112,7 @@ class Actor(Proxy, Generic[_Handle_co]):
             await self._actor_process.__aexit__(*error)
 
     def __repr__(self) -> str:
-        return f"<actor in {self._actor_process!r}>"
+        return f"<actor {self._actor_class.__name__} in {self._actor_process!r}>"
 
 
 def process_of(actor: Actor[_Handle_co]) -> _Handle_co:
@@ -128,6 +132,7 @@ async def stop_orderly(child: object) -> None:
     if not isinstance(child, Actor) or (seconds := child._stop_timeout) is None:  # noqa: SLF001 - of this file
         return
     try:
+        await asyncio.sleep(0)  # lets the tasks that the block has just created send their calls
         async with asyncio.timeout(seconds):
             with contextlib.suppress(WetwareError):  # it has ended, perhaps before its reply was sent
                 await ROUTE[0](child, STOP)

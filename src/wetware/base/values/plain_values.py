@@ -56,9 +56,9 @@ class DecimalText(str):
     __slots__ = ()
 
 
-def warn_of_decimal() -> None:
+def warn_of_decimal(*, also_in_guests: bool = False) -> None:
     """Say once that a decimal has become text."""
-    if not HAS_NOTED_DECIMAL[0] and sys.platform != "wasi":
+    if not HAS_NOTED_DECIMAL[0] and (also_in_guests or sys.platform != "wasi"):
         importlib.import_module("logging").getLogger("wetware").warning(
             "a Decimal was sent as text, to which `+` appends and which `<` compares by its characters: "
             "pass typed=True to keep its type, or typed=False to accept that"

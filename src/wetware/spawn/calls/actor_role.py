@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.capnp.rpc.exceptions import DisconnectedError
+
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
@@ -28,19 +30,26 @@ class ActorRole:
 
     Attributes:
         exit: Ends the process if a method calls `sys.exit`. It is None unless the program is an actor.
+        is_ending: Whether the program is ending. Its calls then fail as they do after its end.
         secret: The random number that identifies the creator's calls. Only the loader has given it out, and
             only a holder of the process's capability can call that.
         is_typed: Whether the actor uses the types that a call offers (`offered_types.py`).
         gate: With the option `stop_timeout`, what all calls pass (`guest/actor_stop.py`).
     """
 
-    __slots__ = ("exit", "gate", "is_typed", "secret")
+    __slots__ = ("exit", "gate", "is_ending", "is_typed", "secret")
 
     def __init__(self) -> None:
-        self.exit: Callable[[SystemExit], None] | None = None
+        self.exit: Callable[[SystemExit], Awaitable[None]] | None = None
+        self.is_ending = False
         self.secret: int | None = None
         self.is_typed = False
         self.gate: _Gate | None = None
+
+    def check_not_ending(self) -> None:
+        """Raise the error of a call that the end of the program refuses or cuts off."""
+        if self.is_ending:
+            raise DisconnectedError("the actor is ending")
 
 
 THIS_ACTOR: Final = ActorRole()

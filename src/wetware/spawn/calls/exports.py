@@ -351,7 +351,7 @@ async def call_over_rpc(
         except UnimplementedError as error:
             raise not_an_object(error) from None
     if shapes and reply.raised in ("", HAS_HANDLES) and not _shape_of(reply) and b'["decimal"]' in shapes:
-        warn_of_decimal()  # the callee is not a typed actor
+        warn_of_decimal(also_in_guests=True)  # the callee is not a typed actor
     is_refused = handles and reply.raised == "TypeError" and not getattr(reply, "traceback", "")
     if is_refused and explained(reply.message) != reply.message:
         raise RefusedHandleError(

@@ -243,6 +243,7 @@ class ExportedObject(HostObject_Server):
             return await caller.view_of(self).call(
                 method=method, arguments=arguments, number=number, handles=handles, context=context
             )
+        THIS_ACTOR.check_not_ending()
         is_creator = secret == THIS_ACTOR.secret
         offered = shapes if THIS_ACTOR.is_typed else b""
         request = method, arguments, number, context, handles, is_creator, offered
@@ -374,6 +375,7 @@ class ExportedObject(HostObject_Server):
                 return reply_for_creator(error, has_started=has_started, has_run=has_run)
             return error_reply(shown)
         except asyncio.CancelledError as cancelled:
+            THIS_ACTOR.check_not_ending()
             # If the call is still open, the method has only awaited something that was cancelled.
             was_torn = has_started and not has_run and getattr(call, "done", False)
             if THIS_ACTOR.exit and was_torn and self.source is None and method not in self.shielded:
@@ -381,7 +383,7 @@ class ExportedObject(HostObject_Server):
             raise
         except SystemExit as end:
             if THIS_ACTOR.exit:
-                THIS_ACTOR.exit(end)
+                await THIS_ACTOR.exit(end)
             raise
         finally:
             self._semaphore.release()
