@@ -224,16 +224,16 @@ async def test_worker_runs_blocking_methods_side_by_side_with_their_keys():
         exported(Worker, call_in="caller")
 
 
-async def test_cancelled_calls_do_not_pile_up_behind_a_workers_threads(monkeypatch):
-    monkeypatch.setattr("wetware.spawn.calls.object_server.MAX_CONCURRENT_CALLS", 1)
+async def test_cancelled_calls_do_not_pile_up_behind_a_workers_threads():
     release = threading.Event()
-    worker = exported(release.wait, call_in="thread")
+    worker = exported(release.wait, call_in="thread", max_concurrent_calls=1)
+    before = set(threading.enumerate())
     try:
         for _ in range(5):
             call = asyncio.create_task(worker.call(method="", arguments=b"[[],{}]", number="", context=None))
             await asyncio.sleep(0)
             call.cancel()
             await asyncio.wait([call])
-        assert worker.threads._pool._work_queue.qsize() <= 1
+        assert len(set(threading.enumerate()) - before) == worker.threads.blocking_calls == 1
     finally:
         release.set()

@@ -39,7 +39,7 @@ from wetware.base.values.plain_values import pack_image, to_sendable, unpack_ima
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.spawn.calls.call_errors import REPORTED_ERRORS
-from wetware.spawn.calls.callers import run_in_context
+from wetware.spawn.calls.callers import is_interruption, run_in_context
 from wetware.spawn.calls.shielding import marks_of
 from wetware.spawn.calls.typed import check_not_fixed
 
@@ -203,6 +203,8 @@ class Tools:
                 result: object = invoke(named)
             else:
                 result = cast("Callable[..., object]", tool)(*args, **named)
+            if inspect.isgenerator(result):  # it cannot be returned, and must end in this thread
+                result.close()
             if inspect.iscoroutine(result):
                 return _finish(name, result, signature.result, held.pop_all())
             return _converted(name, result, signature.result)
@@ -224,8 +226,8 @@ class Tools:
             raise
         except (Exception, SystemExit, KeyboardInterrupt) as error:
             is_caller = self.call_in == "caller" and threading.current_thread() is threading.main_thread()
-            if is_caller and not isinstance(error, Exception):
-                raise  # from a signal, for the caller
+            if is_caller and is_interruption(error):
+                raise
             if isinstance(error, TypeError | AttributeError) and (
                 wrong := signature.find_mistake(args, named)
             ):

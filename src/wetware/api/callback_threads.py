@@ -129,7 +129,7 @@ def adopt_callback(held: Client | Server) -> Client | Server:
     """Return a capability whose plain functions run as this file says, unless it has its own threads."""
     if isinstance(held, ExportedObject) and (held.threads or held in _adopted):
         return _adopted.get(held, held)
-    threads = ThreadCaller(MAX_WAITING_CALLBACKS, _CURRENT.get())
+    threads = ThreadCaller(MAX_WAITING_CALLBACKS, executor=_CURRENT.get())
     adopted = called_in_threads(held, threads, MAX_WAITING_CALLBACKS)
     if isinstance(held, ExportedObject):
         _adopted[held] = adopted

@@ -8,6 +8,7 @@ Invariants:
 3. A call keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
 4. With "caller", a step ends only after its running plain functions, and a run or a `Sandbox` after its async
    ones too. Its other calls are refused: the caller may close their transaction next.
+5. A plain generator stays in the thread that has made it, beyond its step (`place_streams.py`).
 
 Tests: `tests/sandbox/test_call_places.py`.
 """
@@ -17,10 +18,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import logging
+import threading
 import weakref
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextvars import Context, ContextVar, copy_context
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 
 from wetware.base.uninterrupted import uninterrupted
@@ -28,6 +31,8 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
+from wetware.spawn.calls.callers import run_and_report, run_in_context
+from wetware.spawn.calls.generators import GeneratorSource, is_plain_generator
 from wetware.spawn.calls.host_objects import as_capability, called_by, exported_method_names
 
 if TYPE_CHECKING:
@@ -36,6 +41,9 @@ if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.runtime import Server
+    from wetware.sandbox.place_streams import PlaceStreams
+    from wetware.spawn.calls.call_threads import CallThreads
+    from wetware.spawn.calls.callers import Outcome
 
 __all__ = ["WAITER", "BlockedThread", "CallIn", "CallPlace"]
 
@@ -47,12 +55,18 @@ CLEANUP_SECONDS: Final = 30.0
 """How long `finish` waits for async functions. Another process that holds one could keep that busy."""
 _LOOP_CHECK_SECONDS: Final = 0.05
 
+_log: Final = logging.getLogger("wetware.spawn.host_objects")
+
 
 class BlockedThread:
-    """A thread that waits for work on `loop`, and meanwhile runs the calls that it gets by `submit`."""
+    """A thread that waits for work on `loop`, and meanwhile runs the calls that it gets by `submit`.
+
+    That thread creates this object.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, submit: Callable[[Callable[[], None]], None]) -> None:
         self.loop, self.submit = loop, submit
+        self.thread = threading.get_ident()
         self.has_left = False
 
 
@@ -78,6 +92,20 @@ class CallPlace:
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
         self.current = self._between_steps = self._new_step(context, None)
+        self._has_streams = False
+
+    @cached_property
+    def streams(self) -> PlaceStreams:
+        """The unfinished generators that run in threads."""
+        from wetware.sandbox.place_streams import PlaceStreams  # most sandboxes have none
+
+        self._has_streams = True
+        return PlaceStreams(lambda: self.current)
+
+    @cached_property
+    def streams_with_threads(self) -> weakref.WeakSet[GeneratorSource]:
+        """Those that keep a thread of ours, whichever step has made them."""
+        return weakref.WeakSet()
 
     def apply(self, capabilities: Mapping[str, object] | None) -> dict[str, object]:
         """Return capabilities whose Python functions are called here, also behind leashes."""
@@ -99,25 +127,38 @@ class CallPlace:
 
     async def step(self, running: Awaitable[_T], *, is_last: bool = False) -> _T:
         """Await a step, and serve the calls that arrive meanwhile for the current task's caller."""
-        loop, waiter = asyncio.get_running_loop(), WAITER.get()
-        # A task that a function has started inherits the variable, and may outlast the wait.
-        if waiter is None or (
-            isinstance(waiter, BlockedThread) and (waiter.has_left or waiter.loop is not loop)
-        ):
-            waiter = self._between_steps.waiter = loop
-        self.current = step = self._new_step(copy_context(), waiter)
+        self.current = step = self._step_for_caller()
         try:
+            if self._has_streams:
+                await self.streams.close_released(step)
             return await running
         finally:
             self.current = self._between_steps
             await step.end()
             if is_last and not step.is_abandoned:
                 await self.finish()
+            elif self._has_streams:
+                await self.streams.end_step(step)
+
+    def _step_for_caller(self) -> _Step:
+        loop, waiter = asyncio.get_running_loop(), WAITER.get()
+        # A task that a function has started inherits the variable, and may outlast the wait.
+        if waiter is None or (
+            isinstance(waiter, BlockedThread) and (waiter.has_left or waiter.loop is not loop)
+        ):
+            waiter = self._between_steps.waiter = loop
+        return self._new_step(copy_context(), waiter)
+
+    async def close_streams(self) -> None:
+        """Close the generators that the end of the process has left, for the current task's caller."""
+        if self._has_streams and _OWN_CALLS.get() is not self._unfinished:  # as in `finish`
+            await self.streams.close_all(self._step_for_caller(), CLEANUP_SECONDS)
 
     async def finish(self) -> None:
-        """Wait for the clean-up of the async functions that the end of the process has cancelled."""
+        """Close the generators, and wait for the async functions that the process's end has cancelled."""
         if _OWN_CALLS.get() is self._unfinished:  # a function that ends its session would wait for itself
             return
+        await self.close_streams()
         if self._call_in == "caller" and self._unfinished:
             await asyncio.wait(self._unfinished, timeout=CLEANUP_SECONDS)
 
@@ -158,7 +199,7 @@ class _Step:
         # Ctrl-C can make a blocked thread drop a call, whose slot later steps would lack.
         self._slots = asyncio.Semaphore() if self._blocked else slots
         self._is_parallel, self._is_refusing, self._is_in_thread = is_parallel, False, False
-        self._pool: ThreadPoolExecutor | None = None
+        self._threads: CallThreads | None = None
         self._unfinished = unfinished
         # Weak, or the objects that a snippet has dropped would stay until the end of its step.
         self._views: weakref.WeakKeyDictionary[Server, Client | Server] | None = None
@@ -167,6 +208,11 @@ class _Step:
     def is_abandoned(self) -> bool:
         """Whether the thread that has waited for this step has left, as after Ctrl-C."""
         return self._blocked is not None and self._blocked.has_left
+
+    @property
+    def caller_thread(self) -> int | None:
+        """The thread that waits for this step and runs its plain functions, if any."""
+        return None if self._blocked is None or self._blocked.has_left else self._blocked.thread
 
     def adopt(self, held: Client | Server) -> Client | Server:
         place = self._place()
@@ -179,13 +225,15 @@ class _Step:
             self._views[held] = called_by(held, lambda: self)
         return self._views[held]
 
-    async def call(self, function: Callable[[], object]) -> object:
-        if self.call_in == "node" or inspect.iscoroutinefunction(function):
+    async def call(self, function: Callable[[], object], source: GeneratorSource | None = None) -> object:
+        if (self.call_in == "node" and not (source and source.thread)) or inspect.iscoroutinefunction(
+            function
+        ):
             async with self._slots:  # or it would overtake an earlier call
                 self._check_open()
                 result = function()
         else:
-            result = await self._in_thread(function)
+            result = await self._in_thread(function, source)
         return await self._on_loop(result) if inspect.isawaitable(result) else result
 
     def _check_open(self) -> None:
@@ -211,60 +259,80 @@ class _Step:
             self._unfinished.remove(ended)
             ended.set_result(None)
 
-    async def _in_thread(self, function: Callable[[], object]) -> object:
+    async def close_stream(self, source: GeneratorSource) -> None:
+        """Close a generator, even if this step has ended. Log an error of its `finally` blocks."""
+        try:
+            closing = self._in_thread(source.close, source, is_closing=True)
+            await run_in_context(closing, self.context.copy())
+        except Exception:  # noqa: BLE001 - they may raise anything
+            if source.is_finished or threading.main_thread().is_alive():  # at exit, its thread is gone
+                _log.exception("cannot close the generator %s", source.code.co_qualname)
+
+    async def _in_thread(
+        self,
+        function: Callable[[], object],
+        source: GeneratorSource | None = None,
+        *,
+        is_closing: bool = False,
+    ) -> object:
         await self._slots.acquire()
-        if self._is_refusing:
+        if self._is_refusing and not is_closing:
             self._slots.release()
             self._check_open()
         self._is_in_thread = True
-        loop, context, blocked = asyncio.get_running_loop(), copy_context(), self._blocked
-        outcome: asyncio.Future[tuple[object, Exception | None]] = loop.create_future()
+        loop = asyncio.get_running_loop()
+        context = copy_context()
+        blocked = None if source and source.thread else self._blocked
+        outcome: asyncio.Future[Outcome] = loop.create_future()
 
-        def settle(result: object, error: Exception | None) -> None:
+        def settle(result: object, error: BaseException | None) -> None:
+            if source is not None:
+                source.note_if_finished()
+            elif is_plain_generator(result) or isinstance(result, GeneratorSource):
+                result = result if isinstance(result, GeneratorSource) else GeneratorSource(result)
+                self._note_use(result)
             if not outcome.cancelled():
                 outcome.set_result((result, error))  # `set_exception` refuses `StopIteration`
             self._is_in_thread = False
             self._slots.release()
 
-        def work() -> None:
-            result, failure = None, None
-            try:
-                if outcome.cancelled() or (blocked and blocked.has_left):
-                    raise PermissionError("the function was not called, because its step was interrupted")
-                result = context.run(function)
-            except Exception as error:  # noqa: BLE001 - it is for the guest
-                failure = error
-            except BaseException as error:  # such as Ctrl-C, which is for a blocked caller
-                kind = PermissionError if blocked else RuntimeError  # only the latter is logged
-                failure = kind(f"the function raised {type(error).__name__}")
-                raise
-            finally:
-                with contextlib.suppress(RuntimeError):  # the node's loop is closed
-                    loop.call_soon_threadsafe(settle, result, failure)
+        def work() -> object:
+            if outcome.cancelled() or (blocked and blocked.has_left):
+                raise PermissionError("the function was not called, because its step was interrupted")
+            return context.run(function)
 
+        if source is not None and not is_closing:
+            self._note_use(source)
         if blocked is None:
             # In the loop's own few threads, functions that wait would hold up each other, and the node.
-            self._pool = self._pool or ThreadPoolExecutor(
-                MAX_PARALLEL_THREADS if self._is_parallel else 1, "wetware-call"
-            )
-            try:
-                self._pool.submit(work)
-            except RuntimeError as error:  # the system has refused a thread
-                if not self._pool._threads:  # noqa: SLF001 - else another takes it
-                    self._pool = None
-                    settle(None, error)
+            self._own_threads().submit(work, source, settle)
         elif blocked.has_left:
-            work()
+            run_and_report(work, loop, settle)
         else:
-            blocked.submit(work)
+            blocked.submit(partial(run_and_report, work, loop, settle))
         result, raised = await outcome
         if raised is not None:
             raise raised
         return result
 
+    def _own_threads(self) -> CallThreads:
+        if self._threads is None:
+            from wetware.spawn.calls.call_threads import CallThreads  # a blocking `Sandbox` never needs it
+
+            place = self._place()
+            self._threads = CallThreads(
+                "wetware-call", streams=None if place is None else place.streams_with_threads
+            )
+        return self._threads
+
+    def _note_use(self, source: GeneratorSource) -> None:
+        if (place := self._place()) is not None:
+            place.streams.note_use(source, self.caller_thread)
+
     async def end(self) -> None:
         self._views = None  # a reference cycle
-        self._pool = None  # its threads exit once they are idle
+        if self._threads is not None:
+            self._threads.close()
         self._is_refusing = self.call_in == "caller"
         if self._is_refusing and self._is_in_thread and not self.is_abandoned:
             await (self._wait_for_thread() if self._blocked else uninterrupted(self._wait_for_thread()))

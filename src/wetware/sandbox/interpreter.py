@@ -127,7 +127,10 @@ class Interpreter:
     async def close(self) -> None:
         """End the interpreter, as leaving its `async with` block does. A named one is saved first."""
         self._before_request = None
-        await self._owner.close()
+        try:
+            await self._owner.close()
+        finally:
+            await self._launcher.close_streams()
 
     async def _finish_calls(self) -> None:
         await self._launcher.finish_calls()

@@ -130,6 +130,11 @@ class Launcher:
         if self._call_place is not None:
             await self._call_place.finish()
 
+    async def close_streams(self) -> None:
+        """Close the host's generators that the ended session has left; see `CallPlace.close_streams`."""
+        if self._call_place is not None:
+            await self._call_place.close_streams()
+
     async def launch(self, origin: Origin) -> Launched:
         """Start a process. It gets the files of a state without variables only with `keep_files`."""
         start = None if origin.start is None else await self.node.sessions.find(origin.start)

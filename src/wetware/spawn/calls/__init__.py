@@ -15,4 +15,5 @@ values in a call of an actor that was found by name.
 
 A function, object or process in a call is a *handle* (`handles.py`): the plain data has a placeholder, and
 the capability travels beside it. A generator is an object with one call per item (`generators.py`).
+`open_streams.py` counts those, and `call_threads.py` keeps each in one thread.
 """

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from contextlib import ExitStack
+import threading
+from contextlib import ExitStack, suppress
 from contextvars import Context, copy_context
+from functools import partial
 from types import coroutine
 from typing import TYPE_CHECKING, Any, Protocol
 
+from wetware.base.in_guest import IS_GUEST
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 
@@ -16,8 +19,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
     from concurrent.futures import Executor
 
+    from wetware.spawn.calls.generators import GeneratorSource
 
-__all__ = ["Caller", "ThreadCaller", "run_in_context"]
+    Outcome = tuple[object, BaseException | None]
+    OnDone = Callable[[object, BaseException | None], None]
+
+
+__all__ = ["Caller", "ThreadCaller", "is_interruption", "run_and_report", "run_in_context"]
 
 
 class Caller(Protocol):
@@ -25,8 +33,12 @@ class Caller(Protocol):
 
     context: Context
 
-    async def call(self, function: Callable[[], object]) -> object:
-        """Call a function with the current context variables, and await its result if it is awaitable."""
+    async def call(self, function: Callable[[], object], source: GeneratorSource | None = None) -> object:
+        """Call a function with the current context variables, and await its result if it is awaitable.
+
+        `source` is the generator that the function reads or closes, if any. If a generator that the function
+        returns belongs to a thread, the result is its `GeneratorSource`.
+        """
 
     def view_of(self, held: Server) -> Client | Server:
         """Return the result of `called_by` for this caller, which is the same each time."""
@@ -39,50 +51,87 @@ class ThreadCaller:
     """Calls one object's plain functions in threads. The node needs the loop's own few threads.
 
     Args:
-        max_threads: The maximum number of running calls.
-        pool: Runs the calls; by default a new pool of that many threads.
+        max_threads: The maximum number of running calls. A stream has a thread of its own.
+        executor: Runs the calls in place of those threads.
     """
 
     call_in = "thread"
 
-    def __init__(self, max_threads: int, pool: Executor | None = None) -> None:
-        from concurrent.futures import ThreadPoolExecutor
+    def __init__(self, max_threads: int, executor: Executor | None = None) -> None:
+        from wetware.spawn.calls.call_threads import CallThreads  # most programs never need it
 
-        self._pool = pool or ThreadPoolExecutor(max_threads, "wetware-exported")
+        self._threads = CallThreads("wetware-exported", executor=executor)
         self._slots = asyncio.Semaphore(max_threads)
-        self._abandoned: set[asyncio.Future[tuple[object, Exception | None]]] = set()
+        self._abandoned: set[asyncio.Future[Outcome]] = set()
 
     @property
     def blocking_calls(self) -> int:
         """The number of cancelled calls that still run, as Python cannot stop a thread; 0 if one is free."""
         return len(self._abandoned) if self._slots.locked() else 0
 
-    async def call(self, function: Callable[[], object], charge: ExitStack) -> object:
-        """Return a function's result, which may be awaitable. If cancelled, leave `charge` to its thread."""
+    async def call(
+        self, function: Callable[[], object], charge: ExitStack, source: GeneratorSource | None = None
+    ) -> object:
+        """Like `Caller.call`, but the result may be awaitable. If cancelled, leave `charge` to the thread."""
         if inspect.iscoroutinefunction(function):
             return function()
-
-        def work() -> tuple[object, Exception | None]:
-            try:
-                return function(), None
-            except Exception as error:  # noqa: BLE001 - a future cannot hold `StopIteration`
-                return None, error
-
-        # A cancelled call keeps its slot. Otherwise a caller could fill the pool's queue with arguments.
-        await self._slots.acquire()
-        running = asyncio.wrap_future(self._pool.submit(copy_context().run, work))
-        running.add_done_callback(lambda _: self._slots.release())
+        running: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
+        if source is None:
+            # A cancelled call keeps its slot. Otherwise a caller could start any number of threads.
+            await self._slots.acquire()
+            running.add_done_callback(lambda _: self._slots.release())
+        # `set_exception` would refuse `StopIteration`.
+        self._threads.submit(
+            partial(copy_context().run, function), source, lambda *end: running.set_result(end)
+        )
         try:
             result, error = await asyncio.shield(running)
         except asyncio.CancelledError:
             kept = charge.pop_all()
             running.add_done_callback(lambda _: kept.close())
-            self._abandoned.add(running)
-            running.add_done_callback(self._abandoned.discard)
+            if source is None:
+                self._abandoned.add(running)
+                running.add_done_callback(self._abandoned.discard)
             raise
         if error is not None:
             raise error
         return result
+
+
+def run_and_report(function: Callable[[], object], loop: asyncio.AbstractEventLoop, on_done: OnDone) -> None:
+    """Call a function in this thread, and then `on_done` on the loop, with its result or its exception.
+
+    An interruption, such as Ctrl-C, fails the call and is also raised here. A host function's own
+    `SystemExit` only fails the call: argparse raises one for any wrong argument that a snippet passes.
+    """
+    result = None
+    failure: BaseException | None = None
+    try:
+        result = function()
+    except Exception as error:  # noqa: BLE001 - it is for the guest
+        failure = error
+    except BaseException as error:
+        problem = f"the function raised {type(error).__name__}"
+        if IS_GUEST:  # `sys.exit` ends an actor
+            failure = error
+        elif is_interruption(error):
+            failure = PermissionError(problem)  # unlike a `RuntimeError`, it is not logged
+            raise
+        else:
+            failure = RuntimeError(problem)
+            failure.__cause__ = error
+    finally:
+        with suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(on_done, result, failure)
+
+
+def is_interruption(error: BaseException) -> bool:
+    """Return whether an exception in a host function is meant for the program that waits in that thread."""
+    if isinstance(error, Exception) or threading.current_thread().name.startswith("wetware-"):
+        return False
+    from wetware.base.signal_exits import is_from_signal_handler  # most programs never get here
+
+    return not isinstance(error, SystemExit) or is_from_signal_handler(error)
 
 
 @coroutine

@@ -5,22 +5,32 @@ So the generator never runs ahead of its reader, and its items are results like 
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import enum
+import inspect
 from types import AsyncGeneratorType, GeneratorType
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeGuard
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Generator
+    from collections.abc import Callable, Generator
+    from concurrent.futures import Executor
+    from types import CodeType
 
     from wetware.base.values.declared_fields import Declared
 
-__all__ = ["CLOSE", "GENERATOR_TYPES", "NEXT_ITEM", "GeneratorSource"]
+__all__ = ["CLOSE", "GENERATOR_TYPES", "NEXT_ITEM", "GeneratorSource", "is_plain_generator"]
 
 # No other object can offer a method with such a name (`offered_methods.py`), so leashes can let these pass.
 NEXT_ITEM: Final = "__anext__"
 """The method that returns a list with the next item, or an empty one at the end."""
 CLOSE: Final = "__aclose__"
 GENERATOR_TYPES: Final = (GeneratorType, AsyncGeneratorType)
+
+
+def is_plain_generator(value: object) -> TypeGuard[Generator[object, None, object]]:
+    """Return whether a value is a generator that is neither async nor a coroutine in the old style."""
+    return type(value) is GeneratorType and not inspect.isawaitable(value)
 
 
 class _State(enum.Enum):
@@ -35,28 +45,58 @@ class GeneratorSource:
 
     Attributes:
         declared: What the type hint of the generator's function declares. It applies to a list of items.
+        code: The code of that function.
+        is_held: Whether it has been exported, and not yet released.
         must_close: Whether its last holder's release must still close the generator.
+        thread: The thread that it keeps, if any (`call_threads.py`).
+        on_released: Closes it after that release, if a call cannot (`sandbox/place_streams.py`).
+        on_finished: Each is called once, on the event loop, after the generator has ended in any way.
     """
 
-    __slots__ = ("_generator", "_state", "declared", "must_close")
-
-    def __init__(self, generator: object, declared: Declared | None) -> None:
+    def __init__(self, generator: object, declared: Declared | None = None) -> None:
         self._generator = generator
         self.declared = declared
+        self.code: CodeType = getattr(generator, "gi_code", None) or self._async().ag_code
+        self.is_held = False
         self.must_close = True
+        self.thread: Executor | None = None
+        self.on_released: Callable[[GeneratorSource], None] | None = None
+        self.on_finished: list[Callable[[GeneratorSource], object]] = []
         self._state = _State.OPEN
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether the generator has returned, raised, or been closed."""
+        if isinstance(self._generator, GeneratorType):
+            return not self._generator.gi_running and self._generator.gi_frame is None
+        return self._async().ag_frame is None
+
+    def note_if_finished(self) -> None:
+        """Call the functions in `on_finished`, if the generator has ended."""
+        while self.on_finished and self.is_finished:
+            self.on_finished.pop()(self)
+
+    def keep_thread(self, thread: Executor) -> None:
+        """Run the generator only in this thread, even to close it if this object is dropped."""
+        self.thread = thread
+        self._loop = asyncio.get_running_loop()
+
+    def __del__(self) -> None:
+        if self.thread is not None and not self.is_finished:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self.thread.submit, self._plain().close)
 
     def methods(self) -> dict[str, Callable[[], object]]:
         """Return the methods by name. A plain generator gets plain functions, which `call_in` can move."""
         if isinstance(self._generator, GeneratorType):
-            return {NEXT_ITEM: self._next, CLOSE: self._close}
+            return {NEXT_ITEM: self._next, CLOSE: self.close}
         return {NEXT_ITEM: self._next_async, CLOSE: self._close_async}
 
     def _plain(self) -> Generator[object, None, object]:
         assert isinstance(self._generator, GeneratorType)
         return self._generator
 
-    def _async(self) -> AsyncGenerator[object, None]:
+    def _async(self) -> AsyncGeneratorType[object, None]:
         assert isinstance(self._generator, AsyncGeneratorType)
         return self._generator
 
@@ -82,7 +122,8 @@ class GeneratorSource:
         self.must_close = bool(items)
         return items
 
-    def _close(self) -> None:
+    def close(self) -> None:
+        """Close a plain generator."""
         self._begin_close()
         self._plain().close()
 

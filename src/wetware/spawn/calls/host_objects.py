@@ -66,6 +66,7 @@ def exported(
     call_in: Literal["thread"] | None = None,
     errors: Collection[type[Exception]] = (),
     max_concurrent_calls: int | None = None,
+    max_open_streams: int | None = None,
 ) -> ExportedObject:
     """Turn a function, an object, or a new instance of a class into a capability.
 
@@ -82,18 +83,25 @@ def exported(
             the caller lists them too.
         max_concurrent_calls: The maximum number of running calls, of all holders together; further ones wait.
             By default, that is 64 in a host, and unlimited in a guest.
+        max_open_streams: The maximum number of its unfinished generators, of all holders together, including
+            those of the objects that it returns. A call that returns one more raises `PermissionError`.
 
     Raises:
         LocalError: The object has no public method, or lacks one that `only` or `max_calls` names, or the
             class requires constructor arguments.
     """
     limit = max_concurrent_calls
-    if limit is not None and (type(limit) is not int or limit < 1):
-        raise LocalError(f"max_concurrent_calls must be a whole number of at least 1, not {limit!r:.60}")
+    for name, given in ("max_concurrent_calls", limit), ("max_open_streams", max_open_streams):
+        if given is not None and (type(given) is not int or given < 1):
+            raise LocalError(f"{name} must be a whole number of at least 1, not {given!r:.60}")
     made = _export(what, only, only=only, max_calls=max_calls, call_in=call_in, max_threads=limit)
     made.errors += checked_errors(errors)
     if limit is not None:
         made.share_slots(asyncio.Semaphore(limit))
+    if max_open_streams is not None:
+        from wetware.spawn.calls.open_streams import OpenStreams  # most programs never need it
+
+        made.stream_limits += (OpenStreams(max_open_streams),)
     return made
 
 

@@ -15,7 +15,7 @@ Invariants:
    same object wait, and so do that sender's calls to other exported objects.
 6. So it is with a large result. It is copied first, because the host's code could change it.
 7. A result exports only its handles (`handles.py`), or itself if it is a generator. They inherit the place of
-   their calls and the listed exceptions.
+   their calls, the listed exceptions, and the limits on open streams (`open_streams.py`).
 8. A caller's cancellation stops a call, unless its function is shielded (`shielding.py`) and has started.
 """
 
@@ -72,6 +72,7 @@ if TYPE_CHECKING:
     from wetware.base.values.declared_fields import Declared
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.wire.message_reader import Sender
+    from wetware.spawn.calls.open_streams import OpenStreams
     from wetware.spawn.calls.reply_forms import Encoded
 
 __all__ = [
@@ -90,6 +91,7 @@ MAX_ARGUMENT_BYTES: Final = 4 << 20
 MAX_DECODED_BYTES: Final = sys.maxsize if IS_GUEST else 64 << 20
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _TEXT_TYPES: Final = (str, bytes)
+_STREAM_TYPES: Final = (*GENERATOR_TYPES, GeneratorSource)
 SLOW_CALL_SECONDS: Final = 0.2
 """The time for which a function may block the event loop without a warning."""
 STALL_SECONDS: Final = 5.0
@@ -106,8 +108,10 @@ IDEMPOTENCY_KEY: Final[ContextVar[str]] = ContextVar("idempotency_key", default=
 def exported_generator(
     generator: object, declared: Declared | None, errors: tuple[type[Exception], ...] = ()
 ) -> ExportedObject:
-    """Turn a generator into the capability behind a `Stream`. See `GeneratorSource` for `declared`."""
-    source = GeneratorSource(generator, declared)
+    """Turn a generator or its `GeneratorSource` into the capability behind a `Stream`."""
+    source = generator if isinstance(generator, GeneratorSource) else GeneratorSource(generator)
+    source.declared = declared
+    source.is_held = True
     made = ExportedObject(source.methods(), ())
     made.errors = errors
     made.source = source
@@ -121,9 +125,10 @@ class _Heritage(NamedTuple):
     errors: tuple[type[Exception], ...]
     threads: ThreadCaller | None
     caller: Callable[[], Caller] | None
+    stream_limits: tuple[OpenStreams, ...] = ()
 
     def adopt(self, held: Client | Server) -> Client | Server:
-        if isinstance(held, ExportedObject) and (self.errors or self.threads):
+        if isinstance(held, ExportedObject) and (self.errors or self.threads or self.stream_limits):
             # A copy, because the object may have been granted elsewhere, with other options.
             heir = ExportedObject(dict(held.functions), held.allowances, None, held.threads)
             heir.take_options_of(held)
@@ -133,6 +138,7 @@ class _Heritage(NamedTuple):
         if behind is not None:
             behind.threads = behind.threads or self.threads
             behind.errors += tuple(kind for kind in self.errors if kind not in behind.errors)
+            behind.stream_limits = tuple({*behind.stream_limits, *self.stream_limits})
         return held if self.caller is None else self.caller().adopt(held)
 
 
@@ -169,11 +175,12 @@ class ExportedObject(HostObject_Server):
         errors: The listed exception classes.
         shielded: The argument of `shielded` for each method to which one applies.
         source: The generator, if this object is behind a stream.
+        stream_limits: The values of `max_open_streams` that apply, also from the object that has returned it.
     """
 
     __slots__ = (
         *("_caller", "_context", "_decoded", "_methods", "_semaphore", "_shares_slots", "_waiting_calls"),
-        *("allowances", "errors", "shielded", "source", "threads"),
+        *("allowances", "errors", "shielded", "source", "stream_limits", "threads"),
     )
 
     HANDOFF = True
@@ -199,6 +206,7 @@ class ExportedObject(HostObject_Server):
         self.errors: tuple[type[Exception], ...] = ()
         self.shielded: Mapping[str, bool] = {}
         self.source: GeneratorSource | None = None
+        self.stream_limits: tuple[OpenStreams, ...] = ()
 
     def share_slots(self, slots: asyncio.Semaphore) -> None:
         """Bound the running calls of this object and of its later copies together."""
@@ -210,6 +218,7 @@ class ExportedObject(HostObject_Server):
         self.errors = original.errors
         self.shielded = original.shielded
         self.source = original.source
+        self.stream_limits = original.stream_limits
         if original._shares_slots:
             self.share_slots(original._semaphore)
 
@@ -217,8 +226,13 @@ class ExportedObject(HostObject_Server):
         return ["object" if self.source is None else "stream"]
 
     def released(self) -> None:
-        if self.source is not None and self.source.must_close:
-            self.source.must_close = False  # the end of the next call releases this object again
+        if (source := self.source) is None:
+            return
+        source.is_held = False
+        if source.on_released is not None:
+            source.on_released(source)
+        elif source.must_close:
+            source.must_close = False  # the end of the next call releases this object again
             # As a call, so that the generator's `finally` runs where its other code has run.
             HostObject(hook_of(self)).call(method=CLOSE, arguments=b"[[],{}]")
 
@@ -328,17 +342,19 @@ class ExportedObject(HostObject_Server):
                 with ExitStack() as charge:
                     charge.enter_context(self._held_arguments().holding(size, sender))
                     # A thread runs to its end anyway, and its pool must learn that it was abandoned.
-                    result = await caller.call(partial(function, *args, **kwargs), charge)
+                    result = await caller.call(partial(function, *args, **kwargs), charge, self.source)
                 if is_shielded and isinstance(call, LocalCall):
                     call.shield()
             else:
-                result = caller.call(partial(run, *args, **kwargs))
+                result = caller.call(partial(run, *args, **kwargs), self.source)
             if inspect.isawaitable(result):
                 if size:
                     with self._held_arguments().holding(size, sender):
                         result = await result
                 else:
                     result = await result
+            if isinstance(result, _STREAM_TYPES):
+                result = await self._open_stream(result, declaration.result)
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 if isinstance(result, _TEXT_TYPES) and len(result) > SMALL_BYTES:
@@ -352,8 +368,6 @@ class ExportedObject(HostObject_Server):
             except LocalError:  # only then is it worth looking for handles
                 if getattr(function, "refuses_typed", False) is True:
                     raise
-                if isinstance(result, GENERATOR_TYPES):
-                    result = exported_generator(result, declared)
                 copied, fields = await self._extended("", result, declared, form)
                 fields |= {"raised": HAS_HANDLES, "message": _OLD_CALLERS_MESSAGE}
             del args, kwargs, result  # only the copy is charged
@@ -387,6 +401,21 @@ class ExportedObject(HostObject_Server):
             raise
         finally:
             self._semaphore.release()
+            if self.source is not None:
+                self.source.note_if_finished()
+
+    async def _open_stream(self, generator: object, declared: Declared | None) -> ExportedObject:
+        """Export a generator that a method has returned. Raises `PermissionError` beyond a limit."""
+        from wetware.spawn.calls.open_streams import count_stream  # most programs never need it
+
+        source = generator if isinstance(generator, GeneratorSource) else GeneratorSource(generator)
+        try:
+            await count_stream(source, self.stream_limits)
+        except BaseException:
+            if source.on_released is not None:
+                source.on_released(source)
+            raise
+        return exported_generator(source, declared)
 
     async def _wait_for_slot(self, function: object, call: object) -> None:
         """Wait until fewer calls are running, and warn if that takes long."""
@@ -406,7 +435,7 @@ class ExportedObject(HostObject_Server):
     def _conventions(
         self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None
     ) -> Conventions:
-        heritage = _Heritage(self.errors, self.threads, self._caller)
+        heritage = _Heritage(self.errors, self.threads, self._caller, self.stream_limits)
         return Conventions(
             typed=is_typed or None,
             errors=self.errors,
