@@ -7,6 +7,7 @@ A computation is a generator that yields the number of values that it has handle
    little more memory than the largest alone, and none waits for a far larger one, or for another account's.
 3. A loop iteration runs at most one step for each account, however many computations it has.
 4. The CPU time of each step is reported, so that it can be charged.
+5. A computation waits for `blocking` work without holding up the loop, and keeps its place meanwhile.
 
 Tested in `tests/host/test_large_calls.py`.
 """
@@ -20,12 +21,13 @@ from collections.abc import Callable, Generator, Hashable
 from typing import Final, TypeAlias, TypeVar
 
 __all__ = ["BRIEF_VALUES", "POLL_INTERVAL_SECONDS", "QUEUES", "Place", "Steps", "UnfinishedError"]
-__all__ += ["briefly", "finish", "in_steps", "in_turns", "run_step"]
+__all__ += ["blocking", "briefly", "finish", "in_steps", "in_turns", "run_step"]
 
 _T = TypeVar("_T")
 Steps: TypeAlias = Generator[int, None, _T]
 
 BRIEF_VALUES: Final = 1024
+_ALL_VALUES: Final = 1 << 62
 STEP_NS = 10_000_000
 POLL_INTERVAL_SECONDS: Final = 0.01
 """How often a cancellation or an exit checks whether the steps before it have finished."""
@@ -37,20 +39,59 @@ class UnfinishedError(Exception):
     """The computation needs further steps."""
 
 
+class _BlockedError(UnfinishedError):
+    """The computation cannot continue until its driver has called `run`."""
+
+    def __init__(self, run: Callable[[], None]) -> None:
+        self.run = run
+
+
+class _BlockedStep(int):
+    """What a computation yields while it is blocked. It counts as more values than any step allows."""
+
+    run: Callable[[], None]
+
+
+def blocking(work: Callable[[], object]) -> Steps[None]:
+    """Wait for work that cannot be divided, such as an import. `in_steps` runs it in a thread."""
+    outcome: list[Exception | None] = []
+
+    def run() -> None:
+        try:
+            work()
+        except Exception as error:  # noqa: BLE001 - the computation raises it
+            outcome.append(error)
+        else:
+            outcome.append(None)
+
+    step = _BlockedStep(_ALL_VALUES)
+    step.run = run
+    while not outcome:
+        yield step
+    if outcome[0] is not None:
+        raise outcome[0]
+
+
 def briefly(steps: Steps[_T], values: float = BRIEF_VALUES) -> _T:
     """Return the result of a computation, or raise `UnfinishedError` after so many values."""
+    step = 0
     try:
         while values > 0:
-            values -= next(steps)
+            step = next(steps)
+            values -= step
     except StopIteration as stop:
         result: _T = stop.value
         return result
-    raise UnfinishedError
+    raise _BlockedError(step.run) if isinstance(step, _BlockedStep) else UnfinishedError
 
 
 def finish(steps: Steps[_T]) -> _T:
     """Return the result of a computation, however long it takes."""
-    return briefly(steps, float("inf"))
+    while True:
+        try:
+            return briefly(steps, _ALL_VALUES)
+        except _BlockedError as blocked:
+            blocked.run()
 
 
 def run_step(steps: Steps[_T], charge: Callable[[int], None] | None) -> _T:
@@ -58,8 +99,12 @@ def run_step(steps: Steps[_T], charge: Callable[[int], None] | None) -> _T:
     begun = time.thread_time_ns()
     try:
         while time.thread_time_ns() - begun < STEP_NS:
-            with contextlib.suppress(UnfinishedError):
+            try:
                 return briefly(steps)
+            except _BlockedError:
+                raise
+            except UnfinishedError:
+                pass
         return briefly(steps)
     finally:
         if charge is not None:
@@ -85,8 +130,13 @@ async def in_turns(steps: Steps[_T], charge: Callable[[int], None] | None, accou
         with contextlib.closing(Place((account, "step"))) as place:
             await place.wait()
             await asyncio.sleep(0)
-            with contextlib.suppress(UnfinishedError):
+            try:
                 return run_step(steps, charge)
+            except _BlockedError as blocked:
+                place.close()
+                await asyncio.to_thread(blocked.run)
+            except UnfinishedError:
+                pass
 
 
 class Place:
