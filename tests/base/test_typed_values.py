@@ -274,6 +274,7 @@ HOSTILE = {
     "dropped items": ([1, 2], ["as", ["deque", 1], None]),
     "class": ("id", ["as", ["os.system"], None]),
     "wide text": (["a"] * 100, ["as", ["numpy", "array", "<U9999999", 100], None]),
+    "cut scalar": ("ada@evil.test", ["as", ["numpy", "scalar", "<U3"], None]),
     "empty axis": ([], ["as", ["numpy", "array", "<f8", 0, 1 << 30], None]),
     "empty lists": (b"", ["as", ["numpy", "array", "<c8", 1 << 20, *[1] * 30, 0], None]),
     "pointers": (b"12345678", ["as", ["numpy", "array", "|O", 1], None]),

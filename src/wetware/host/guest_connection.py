@@ -211,6 +211,7 @@ class GuestConnection:
             elif (sender := answers.sender) is not None:
                 sender.on_growth = self.process.buffers.add_source(lambda: sender.decoded_bytes)
                 sender.on_cpu, sender.account = self.process.charge_cpu, self._account
+                sender.memory_limit = self.process.fiber.limits.memory
                 sender.wait_for_room = self.process.buffers.wait_for_room
             self._pipe = pipe
         if not pipe.feed(content) and not pipe.has_ended:

@@ -266,6 +266,7 @@ class Process:
         calls.spare_bytes = self.buffers.room_for_messages
         calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
         calls.sender.account = self.account_name
+        calls.sender.memory_limit = self.fiber.limits.memory
         calls.sender.wait_for_room = self.buffers.wait_for_room
 
     @property

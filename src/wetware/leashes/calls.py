@@ -19,8 +19,9 @@ from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
 from wetware.spawn.calls.decorated import open_signature
 from wetware.spawn.calls.handles import Placeholder
+from wetware.spawn.calls.typed import signature_and_hints
 
-__all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
+__all__ = ["LeashedCall", "UnknownArgumentError", "arguments_by_name", "sanitize", "sanitize_positional"]
 
 MAX_TEXT_LENGTH: Final = 200
 """The maximum number of characters or bytes in a recorded value."""
@@ -35,9 +36,19 @@ _SECRET_NAME_PATTERN: Final = re.compile(
 )
 
 
+class UnknownArgumentError(KeyError):
+    """A call has no argument of that name, or its leash does not know the names."""
+
+    def __str__(self) -> str:
+        return str(self.args[0])  # a `KeyError` would add quotes
+
+
 @record(frozen=True, slots=True)
 class LeashedCall:
     """The record of one call through a revocable proxy (leash).
+
+    `call["amount"]` is the argument for the parameter `amount`, whether it was passed by position, by name
+    or not at all. If that is unknown, the lookup raises `KeyError`, which denies a call that awaits approval.
 
     Attributes:
         method: The name of the method or function.
@@ -48,6 +59,7 @@ class LeashedCall:
         done: Whether the call was forwarded: it was neither refused nor part of a dry run.
         began: The Unix time of the call.
         seconds: Its duration.
+        by_name: The arguments by the names of their parameters, or None if the leash does not know those.
     """
 
     method: str
@@ -58,6 +70,20 @@ class LeashedCall:
     done: bool = True
     began: float = 0.0
     seconds: float = 0.0
+    by_name: Mapping[str, object] | None = None
+
+    def __getitem__(self, name: str) -> object:
+        """Return the argument for a parameter, or else its default. Raises `KeyError`."""
+        if self.by_name is None:
+            raise UnknownArgumentError(
+                f"the leash cannot read the argument {name!r}, because it does not know the parameters of "
+                f"{self.method:.80}: leash the Python function or object itself, in the program that has it"
+            )
+        if name not in self.by_name:
+            raise UnknownArgumentError(
+                f"this call of {self.method:.80} has no argument {name!r}, or does not fit its parameters"
+            )
+        return self.by_name[name]
 
     def __str__(self) -> str:
         """Format the call as one line that is safe for a terminal: names and errors may come from a guest."""
@@ -77,6 +103,19 @@ def _format_result(result: object) -> str:
     if isinstance(result, Mapping) and isinstance(response := result.get("response"), Mapping):
         return f"{response.get('status')} {response.get('error') or response.get('body', b'')!r}"
     return ELLIPSIS if result == ELLIPSIS else repr(result)
+
+
+def arguments_by_name(
+    function: Callable[..., object], positional: Sequence[object], named: Mapping[str, object]
+) -> dict[str, object]:
+    """Return what each parameter will get, and the items of `**kwargs`. Empty if the arguments do not fit."""
+    try:
+        bound = signature_and_hints(function).signature.bind(*positional, **named)
+    except (TypeError, ValueError):
+        return {}
+    bound.apply_defaults()
+    # A keyword can have the name of a positional-only parameter, and must not pass for it.
+    return bound.arguments | {name: value for name, value in named.items() if name not in bound.arguments}
 
 
 def sanitize_positional(

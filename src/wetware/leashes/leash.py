@@ -15,8 +15,8 @@ Invariants:
 4. Records are sanitised: secrets are redacted by name, and large values are truncated (`calls.py`).
 5. A call that needs approval waits, and the wait does not count against time limits (`membrane.deciding`).
    Any answer other than True refuses it. So do waiting calls whose arguments exceed `MAX_DECODED_BYTES`.
-6. Arguments are decoded only if a record, an approver or an HTTP rule may need them. A call whose arguments
-   are too large for that is refused, so that it cannot hide them.
+6. Arguments are decoded only if a record, an approver or an HTTP rule may need them. A call that needs
+   approval is refused if they are malformed or too large for its method, so that it cannot hide them.
 7. The items of a stream that an allowed call has returned are recorded, but no rule applies to them.
 8. Large arguments are decoded in steps, at their sender's cost, while that sender's later calls wait.
 """
@@ -55,7 +55,13 @@ from wetware.capnp.wire.message import MessageBuilder
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import LimitError, LocalError, TypedValueError, WetwareError
 from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
-from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
+from wetware.leashes.calls import (
+    LeashedCall,
+    UnknownArgumentError,
+    arguments_by_name,
+    sanitize,
+    sanitize_positional,
+)
 from wetware.leashes.effects import Effect, interface_of
 from wetware.leashes.membrane import LeashMembrane, OthersMembrane
 from wetware.leashes.rules import LOWER_CASE_HTTP_METHODS, NeedsApproval, Rules
@@ -64,6 +70,7 @@ from wetware.leashes.visible_leashes import LeashStatus
 from wetware.schema.channel_capnp import Receivable
 from wetware.schema.host_object_capnp import HostObject, HostObject_CallParams
 from wetware.schema.http_capnp import Requester
+from wetware.spawn.calls.argument_reading import unpacker_for
 from wetware.spawn.calls.decoded_arguments import DecodedArguments, measuring
 from wetware.spawn.calls.decorated import open_signature
 from wetware.spawn.calls.error_messages import shown_message
@@ -78,6 +85,7 @@ from wetware.spawn.calls.handles import (
     take_places,
 )
 from wetware.spawn.calls.host_objects import as_capability, exported_method_names
+from wetware.spawn.calls.library_hints import UnwantedTypeError
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES, MAX_DECODED_BYTES
 from wetware.spawn.calls.typed import converting_arguments, with_built_size
 
@@ -104,6 +112,7 @@ MAX_RECORDED_VALUES: Final = 1 << 16
 NO_CONTENT_STATUS: Final = 204
 MAX_APPROVAL_VALUE_LENGTH: Final = 20_000
 """The maximum number of characters or bytes of a value in an approval request."""
+_MALFORMED: Final = "cannot be decoded: send a list and a dictionary of plain data"
 
 
 @renamed_keywords(most="max_calls")
@@ -211,6 +220,16 @@ def _functions_of(held: Client | Server) -> Mapping[str, Callable[..., object]]:
 def _function_of(crossing: Crossing, name: str) -> Callable[..., object] | None:
     """Return the function that a call reaches, if it is in this program. It may be a returned object's."""
     return _functions_of(server_of(crossing.target)).get(name)
+
+
+def _by_name(crossing: Crossing, name: str, arguments: Arguments) -> Mapping[str, object] | None:
+    """Return a call's arguments by the names of their parameters, or None if those are unknown."""
+    if isinstance(arguments, _UnreadArguments):
+        return {}
+    if (crossing.interface_id, crossing.method_id) != _CALL:  # a schema names every parameter
+        return cast("Mapping[str, object]", arguments[1])
+    function = _function_of(crossing, name)
+    return None if function is None else arguments_by_name(function, *arguments)
 
 
 class Leash:
@@ -422,6 +441,8 @@ class Leash:
             else:
                 effect = self._interface.effect(known, crossing.params, _http_method(known, arguments))
             verdict = self._rules.decide(effect)
+        if isinstance(arguments, _UnreadArguments) and not isinstance(verdict, str):
+            verdict = f"the call needs approval, but its arguments {arguments.problem}"
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
             return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
@@ -513,16 +534,24 @@ class Leash:
                 (args, kwargs), built = await in_steps_for(crossing.params, steps, size)
             except Exception as error:  # noqa: BLE001 - a validator may raise anything
                 return shown_message(error) if isinstance(error, TypeError) else "its arguments are invalid"
+            arguments = args, kwargs
             by_name = {**dict(zip(open_signature(function).parameters, args, strict=False)), **kwargs}
             positional = list(args[: len(positional)])
             named = {key: by_name[key] for key in named}
+        call = LeashedCall(
+            self._label(crossing, name),
+            tuple(positional),
+            named,
+            done=False,
+            began=time.time(),
+            by_name=_by_name(crossing, name, arguments),
+        )
         with self._waiting.holding(built, crossing.params.sender):
-            answer = callback(
-                LeashedCall(
-                    self._label(crossing, name), tuple(positional), named, done=False, began=time.time()
-                )
-            )
-            return await answer if inspect.isawaitable(answer) else answer
+            try:
+                answer = callback(call)
+                return await answer if inspect.isawaitable(answer) else answer
+            except UnknownArgumentError as error:
+                return str(error)
 
     def _label(self, crossing: Crossing, name: str) -> str:
         """Return the name under which a call is shown. A returned function must not pass for this one."""
@@ -539,6 +568,7 @@ class Leash:
             error=error,
             done=done,
             began=time.time(),
+            by_name=cast("Mapping[str, object] | None", sanitize(_by_name(crossing, name, arguments))),
         )
 
     def _on_call_finished(self, crossing: Crossing, error: BaseException | None) -> None:
@@ -561,7 +591,14 @@ class Leash:
         seconds = time.time() - call.began
         self._record(
             LeashedCall(
-                call.method, call.arguments, call.named, sanitize(result), why, True, call.began, seconds
+                call.method,
+                call.arguments,
+                call.named,
+                result=sanitize(result),
+                error=why,
+                began=call.began,
+                seconds=seconds,
+                by_name=call.by_name,
             )
         )
 
@@ -623,6 +660,20 @@ class _TypedArguments(NamedTuple):
     named: dict[str, object]
 
 
+class _UnreadArguments(tuple[object, object]):  # noqa: SLOT001 - it has an attribute
+    """What a record shows of arguments that a leash cannot decode, and the `problem` with them."""
+
+    problem: str
+
+
+def _unread(
+    problem: str, positional: Sequence[object] = (), named: Mapping[str, object] | None = None
+) -> _UnreadArguments:
+    arguments = _UnreadArguments((positional, named or {}))
+    arguments.problem = problem
+    return arguments
+
+
 def _decode_call(
     crossing: Crossing, info: MethodInfo | None, *, with_arguments: bool
 ) -> Steps[tuple[str, Arguments, int]]:
@@ -639,18 +690,26 @@ def _decode_call(
     if not with_arguments:
         return params.method, ([], {}), 0
     content = params.arguments
-    if len(content) > MAX_ARGUMENT_BYTES:  # the target will refuse it
-        return params.method, ([f"{len(content)} bytes"], {}), 0
+    function = _function_of(crossing, params.method)
+    limit = getattr(function, "max_argument_bytes", MAX_ARGUMENT_BYTES)
+    if len(content) > limit:
+        problem = f"have {len(content)} bytes as JSON (maximum {limit}): send them in parts"
+        return params.method, _unread(problem, [f"{len(content)} bytes"]), 0
     try:
         positional, named = cast("Arguments", (yield from decoding(content)))
+        if not isinstance(positional, list) or not isinstance(named, dict):
+            return params.method, _unread(_MALFORMED), 0
         if (places := take_places([positional, named])) is not None:
             yield from placing([positional, named], places)
-    except (WetwareError, ValueError, TypeError):  # the target will refuse it
-        return params.method, ([], {}), 0
+    except (WetwareError, ValueError, TypeError):
+        return params.method, _unread(_MALFORMED), 0
     if (packed := take_shape([positional, named])) is None:
         return params.method, (positional, named), 0
+    unpacker = unpacker_for(function, crossing.params.sender, plain_numbers=True)
     try:
-        arguments, built = yield from unpacking_arguments(packed, plain_numbers=True)
+        arguments, built = yield from unpacking_arguments(packed, unpacker)
+    except UnwantedTypeError as error:
+        return params.method, _unread(f"are invalid: {error}", positional, named), 0
     except TypedValueError as error:  # the target may have a library that this program lacks
         raise FailedError(f"a leash cannot read the arguments: {error}") from None
     # Their plain data is measured, because a record or a set would hide its contents.

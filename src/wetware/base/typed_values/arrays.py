@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
 
+from wetware.base.steps import BRIEF_VALUES
 from wetware.base.values.plain_values import MAX_ARRAY_ITEMS
 from wetware.errors import TypedValueError
 
@@ -56,10 +57,14 @@ def joining(header: list[object], part: object, budget: Budget) -> Steps[object]
     dtype = dtype_named(cast("str", name))
     if form != "array" and (dimensions or dtype.kind == "O"):
         raise ValueError("a scalar has items")
+    size = math.prod(dimensions) * dtype.itemsize
+    budget.spend(size)
     # An empty array counts too, because a sum along its empty axis has all the other items.
-    budget.spend(math.prod(filter(None, dimensions)) * max(dtype.itemsize, 8))
+    budget.weigh(math.prod(filter(None, dimensions)) * max(dtype.itemsize, 8) - size)
     # So do the lists from `tolist`, for which an array that travels as bytes has not paid.
-    budget.spend(_LIST_BYTES * sum(math.prod(dimensions[:axis]) for axis in range(len(dimensions))))
+    budget.weigh(_LIST_BYTES * sum(math.prod(dimensions[:axis]) for axis in range(len(dimensions))))
+    for _ in range(size >> 20):  # beforehand, because the time of a call's first values is not charged
+        yield BRIEF_VALUES
     if dtype.kind in _ITEM_TYPES:
         items = [part]
         for length in dimensions:
@@ -72,7 +77,12 @@ def joining(header: list[object], part: object, budget: Budget) -> Steps[object]
         flat = from_buffer(part, dtype)
     yield 16 + flat.nbytes // 64
     array = flat.reshape(dimensions)
-    return array if form == "array" else array[()]
+    if form == "array":
+        return array
+    # A leash may judge the plain data, and its function get the scalar, or the reverse. NaN equals nothing.
+    if dtype.kind in _ITEM_TYPES and array.item() != part and part == part:  # noqa: PLR0124
+        raise ValueError("a scalar does not fit its dtype")
+    return array[()]
 
 
 def from_items(items: list[object], dtype: np.dtype) -> np.ndarray:

@@ -21,19 +21,34 @@ _COMPARISONS_PER_BYTE: Final = 4
 class Budget:
     """Counts the estimated bytes of what is built. A guest has its own limits instead.
 
+    Args:
+        memory_limit: the sender's, if it is known. `MAX_BUILT_BYTES` applies in any case.
+
     Attributes:
-        used: the bytes so far.
+        used: the bytes of memory so far.
     """
 
-    __slots__ = ("used",)
+    __slots__ = ("_cost", "_memory_limit", "used")
 
-    def __init__(self) -> None:
+    def __init__(self, memory_limit: int | None = None) -> None:
         self.used = 0
+        self._cost = 0
+        self._memory_limit = memory_limit
 
     def spend(self, size: int) -> None:
-        """Count bytes before they are allocated. Raises `TypedValueError` beyond the limit."""
+        """Count bytes before they are allocated. Raises `TypedValueError` beyond a limit."""
         self.used += size
-        if self.used > MAX_BUILT_BYTES and not IS_GUEST:
+        self.weigh(size)
+        if self._memory_limit is not None and self.used > self._memory_limit:
+            raise TypedValueError(
+                f"the value is too costly to build (maximum {self._memory_limit >> 20} MiB, the memory limit "
+                "of its sender): send it in parts, or raise that limit"
+            )
+
+    def weigh(self, size: int) -> None:
+        """Count time, or memory that only a later use needs, as bytes towards `MAX_BUILT_BYTES` alone."""
+        self._cost += size
+        if self._cost > MAX_BUILT_BYTES and not IS_GUEST:
             raise TypedValueError(
                 f"the value is too costly to build (maximum {MAX_BUILT_BYTES >> 20} MiB, less for many "
                 "categories or equal hashes): send it in parts"
@@ -41,7 +56,7 @@ class Budget:
 
     def compare(self, first: int, second: int) -> None:
         """Count the time to compare each of so many values or characters with each of so many others."""
-        self.spend(first * second // _COMPARISONS_PER_BYTE)
+        self.weigh(first * second // _COMPARISONS_PER_BYTE)
 
     def checking_hashes(self, keys: Iterable[object]) -> Steps[None]:
         """Count the time that equal hashes will take in a set or a dictionary.

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
-from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
 from wetware.errors import TypedValueError
 
@@ -18,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.base.steps import Steps
+    from wetware.base.typed_values.unpacking import Unpacker
 
 __all__ = ["IN_TYPED_SNIPPET", "encode_typed_call", "explained", "take_shape", "typed_call_data"]
 __all__ += ["unpacking_arguments"]
@@ -54,10 +54,9 @@ def take_shape(sent: object) -> Packed | None:
 
 
 def unpacking_arguments(
-    packed: Packed, *, plain_numbers: bool = False
+    packed: Packed, unpacker: Unpacker
 ) -> Steps[tuple[tuple[list[object], dict[str, object]], int]]:
     """Return a call's arguments, and the estimated bytes that were built. Raises `TypedValueError`."""
-    unpacker = Unpacker(plain_numbers=plain_numbers)
     match (yield from unpacker.unpacking(packed)):
         case list([list(positional), dict(named)]):
             return (positional, named), unpacker.budget.used

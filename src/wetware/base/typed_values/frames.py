@@ -30,8 +30,9 @@ _NULLABLE: Final = {
     "u": pd.arrays.IntegerArray,
     "f": pd.arrays.FloatingArray,
 }
-_COLUMN_BYTES: Final = 32 << 10
-"""More than a column's memory, because a frame is assembled from its columns in one step."""
+_COLUMN_MEMORY_BYTES: Final = 4 << 10
+_COLUMN_BYTES: Final = 28 << 10
+"""A cost beyond a column's memory, because a frame is assembled from its columns in one step."""
 _CALENDAR_ROW_BYTES: Final = 8 << 10
 """Likewise: pandas checks a frequency such as "month end" row by row."""
 
@@ -141,10 +142,10 @@ def _joining_index(part: object, budget: Budget) -> Steps[pd.Index]:
         case ["range", name, int(start), int(stop), int(step)] if (
             max(map(abs, (start, stop, step))) < 1 << 63
         ):
-            budget.spend(8 * len(range(start, stop, step)))
+            budget.weigh(8 * len(range(start, stop, step)))
             return pd.RangeIndex(start, stop, step, name=name)
         case ["levels", list(levels), list(columns)] if all(map(_is_flat_index, levels)):
-            budget.spend(_COLUMN_BYTES * len(levels))
+            budget.weigh(_COLUMN_BYTES * len(levels))
             codes = [_codes(column, level) for column, level in zip(columns, levels, strict=True)]
             if len({*map(len, codes)}) == 1:
                 names = [level.name for level in levels]
@@ -154,7 +155,7 @@ def _joining_index(part: object, budget: Budget) -> Steps[pd.Index]:
             index = pd.Index(array, dtype=array.dtype, name=name, tupleize_cols=False)
             if frequency and isinstance(index, pd.DatetimeIndex | pd.TimedeltaIndex):
                 if not re.fullmatch(_FIXED_FREQUENCIES, frequency):
-                    budget.spend(_CALENDAR_ROW_BYTES * len(index))
+                    budget.weigh(_CALENDAR_ROW_BYTES * len(index))
                 budget.compare(len(index), len(np.unique(np.diff(index.asi8))))  # it hashes the distances
                 index.freq = _listed_frequency(frequency)
             return index
@@ -180,7 +181,8 @@ def _codes(column: object, labels: pd.Index) -> np.ndarray:
 
 
 def _joining_column(column: object, budget: Budget) -> Steps[pd.api.extensions.ExtensionArray | np.ndarray]:
-    budget.spend(_COLUMN_BYTES)
+    budget.spend(_COLUMN_MEMORY_BYTES)
+    budget.weigh(_COLUMN_BYTES)
     yield 256
     match column:
         case ["objects", list(items)]:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.envelope import Header
 
 __all__ = ["MAX_TEXT_LENGTH", "SPLITTERS", "full_name", "is_bounded", "join_duration", "parser_of"]
+__all__ += ["zone_keys"]
 
 MAX_TEXT_LENGTH: Final = 4300
 _MAX_EXACT_DAYS: Final = 10_000
@@ -57,13 +58,14 @@ def _zone_named(key: str) -> dt.tzinfo:
     """Return a zone. A host checks the key first, because `ZoneInfo` opens a file and imports by it."""
     import zoneinfo
 
-    if sys.platform != "wasi" and key not in _zone_keys():
+    if sys.platform != "wasi" and key not in zone_keys():
         raise TypedValueError(f"the receiver does not know the time zone {key!r:.80}: upgrade its tzdata")
     return zoneinfo.ZoneInfo(key)
 
 
 @cache
-def _zone_keys() -> set[str]:
+def zone_keys() -> set[str]:
+    """Return the keys of this machine's time zones. The first call opens hundreds of files."""
     import zoneinfo
 
     return zoneinfo.available_timezones() - {"localtime"}

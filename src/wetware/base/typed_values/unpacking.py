@@ -5,6 +5,7 @@ Invariants:
 1. Only listed types are built. A received name selects only among the classes that the receiver has named.
 2. The work is divided into steps, and bounded by a `Budget`.
 3. Any failure is a `TypedValueError`, and leaves the input unchanged.
+4. A library is imported only for a value that needs it, and as `blocking` work (`base/steps.py`).
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 
+from wetware.base.in_guest import IS_GUEST
+from wetware.base.steps import blocking
 from wetware.base.typed_values import containers, scalars
 from wetware.base.typed_values.budget import Budget
 from wetware.base.typed_values.envelope import MAX_DEPTH
@@ -28,8 +31,10 @@ if TYPE_CHECKING:
 
     Restorer = Callable[[str, list[object]], Steps[list[object]]]
     """Replaces the stand-ins for a class of this name by its instances, if the receiver has named it."""
+    LibraryCheck = Callable[[Packed], Steps[bool]]
+    """Refuses unwanted values of numpy and pandas, and returns whether numpy's scalars are wanted as such."""
 
-__all__ = ["Unpacker"]
+__all__ = ["Unpacker", "plain_type_of"]
 
 _T = TypeVar("_T")
 
@@ -39,8 +44,10 @@ _ENTRY_BYTES: Final = 64
 _OBJECT_BYTES: Final = 128
 _DEQUE_BYTES: Final = 768
 _MAX_NAME_LENGTH: Final = 256
-_NUMBER_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "U": str}
+_NUMBER_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "S": bytes, "U": str}
 """The type of the plain data of a numpy scalar, by the kind of its dtype."""
+_loaded: Final[set[Callable[[], object]]] = set()
+"""The functions that `_loading` has run. `sys.modules` also has the modules that a thread is importing."""
 
 
 class Unpacker:
@@ -50,21 +57,34 @@ class Unpacker:
         restore: builds the classes that the receiver has named.
         plain_numbers: whether numpy's scalars become Python's, which cannot overflow.
         only_decimals: whether other types are refused, except tuples, which keys can be.
+        memory_limit: the sender's, if it is known.
+        check_libraries: called before the first value of numpy or pandas is built.
 
     Attributes:
         budget: has the estimated memory of what it has built.
     """
 
     def __init__(
-        self, restore: Restorer | None = None, *, plain_numbers: bool = False, only_decimals: bool = False
+        self,
+        restore: Restorer | None = None,
+        *,
+        plain_numbers: bool = False,
+        only_decimals: bool = False,
+        memory_limit: int | None = None,
+        check_libraries: LibraryCheck | None = None,
     ) -> None:
-        self.budget = Budget()
+        self.budget = Budget(memory_limit)
+        self._check_libraries = check_libraries
+        self._pending_check: Callable[[], Steps[bool]] | None = None
+        self._wants_scalars = True
         self._restore = restore
         self._plain_numbers = plain_numbers
         self._only_decimals = only_decimals
 
     def unpacking(self, packed: Packed) -> Steps[object]:
         """Return the value. Raises `TypedValueError`."""
+        if self._check_libraries is not None:
+            self._pending_check = partial(self._check_libraries, packed)
         try:
             (value,) = yield from self._column([packed.plain], packed.shape, 0)
         except (TypedValueError, MemoryError):
@@ -103,6 +123,9 @@ class Unpacker:
             case ["as", list(header), inner] if all(map(_is_detail, header)):
                 if self._only_decimals and header not in (["decimal"], ["tuple"]):
                     raise ValueError("it has a type that its receiver has not asked for")
+                if self._pending_check is not None and header[:1] in (["numpy"], ["pandas"]):
+                    self._wants_scalars = yield from self._pending_check()
+                    self._pending_check = None
                 self.budget.spend(_OBJECT_BYTES * len(values))
                 parts = yield from self._column(values, inner, depth + 1)
                 return (yield from self._objects(header, parts))
@@ -168,18 +191,12 @@ class Unpacker:
                 self.budget.spend(_DEQUE_BYTES * len(parts))
                 lists = self._sequences(parts, _ITEM_BYTES)
                 return (yield from _mapping(containers.builder_of(header), lists))
-            case ["numpy", "scalar", str(dtype)] if dtype[1:2] in _NUMBER_TYPES and not _has_numpy():
-                return [*_of_type(_NUMBER_TYPES[dtype[1]], parts)]  # such as a mean, for a `float`
             case ["timedelta", int() | None as microseconds]:
                 return (
                     yield from _mapping(partial(scalars.join_duration, microseconds), _of_type(float, parts))
                 )
-            case ["numpy" | "pandas" as library, *_]:
-                joining = _joining_of(library)
-                for part in parts:
-                    built.append((yield from joining(header, part, self.budget)))  # noqa: PERF401 - it yields
-                if self._plain_numbers and library == "numpy" and header[1:2] != ["array"]:
-                    return (yield from _mapping(to_sendable, built))
+            case ["numpy" | "pandas", *_]:
+                return (yield from self._library_values(header, parts)) if parts else []
             case ["record" | "enum" | "row", str(name), *_]:
                 # The names are shared, but each stand-in's `repr` has them.
                 self.budget.spend(len(parts) * sum(_ITEM_BYTES + len(str(each)) for each in header))
@@ -187,6 +204,24 @@ class Unpacker:
                 return built if self._restore is None else (yield from self._restore(name, built))
             case _:
                 return (yield from self._parsed(header, _of_type(str, parts)))
+        return built
+
+    def _library_values(self, header: list[object], parts: list[object]) -> Steps[list[object]]:
+        is_numpy = header[0] == "numpy"
+        plain_type = plain_type_of(header)
+        if plain_type is not None and not self._wants_scalars:
+            return [*_of_type(plain_type, parts)]  # such as a mean, for a `float`
+        try:
+            joining = yield from _loading(_numpy_joining if is_numpy else _pandas_joining)
+        except ImportError:
+            if plain_type is None:
+                raise
+            return [*_of_type(plain_type, parts)]
+        built: list[object] = []
+        for part in parts:
+            built.append((yield from joining(header, part, self.budget)))  # noqa: PERF401 - it yields
+        if self._plain_numbers and is_numpy and header[1:2] != ["array"]:
+            return (yield from _mapping(to_sendable, built))
         return built
 
     def _stand_ins(self, header: list[object], parts: list[object]) -> Steps[list[object]]:
@@ -211,22 +246,35 @@ class Unpacker:
         if max(map(len, texts), default=0) > scalars.MAX_TEXT_LENGTH:
             raise ValueError(f"a {header[0]} has more than {scalars.MAX_TEXT_LENGTH} characters")
         self.budget.spend(8 * sum(map(len, texts)))  # a path keeps each of its parts
-        return _mapping(parse, texts)
+        if header[0] in ("datetime", "time") and header[1] is not None and not IS_GUEST:
+            yield from _loading(scalars.zone_keys)
+        return (yield from _mapping(parse, texts))
 
 
-def _has_numpy() -> bool:
-    try:
-        __import__("numpy")
-    except ImportError:
-        return False
-    return True
+def plain_type_of(header: list[object]) -> type[object] | None:
+    """Return the built-in type that can replace a header's values, if they are such scalars of numpy."""
+    match header:
+        case ["numpy", "scalar", str(dtype)]:
+            return _NUMBER_TYPES.get(dtype[1:2])
+    return None
 
 
-def _joining_of(library: object) -> Callable[[list[object], object, Budget], Steps[object]]:
-    if library == "numpy":
-        from wetware.base.typed_values import arrays
+def _loading(load: Callable[[], _T]) -> Steps[_T]:
+    """Return the result of a function that is slow only until it has succeeded once."""
+    if load not in _loaded and not IS_GUEST:
+        yield from blocking(load)
+        _loaded.add(load)
+    return load()
 
-        return arrays.joining
+
+def _numpy_joining() -> Callable[[list[object], object, Budget], Steps[object]]:
+    __import__("numpy")  # first, so that its absence costs no reading of the other file
+    from wetware.base.typed_values import arrays
+
+    return arrays.joining
+
+
+def _pandas_joining() -> Callable[[list[object], object, Budget], Steps[object]]:
     __import__("pandas")  # first, or the error would name numpy
     from wetware.base.typed_values import frames
 

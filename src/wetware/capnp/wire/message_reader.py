@@ -60,6 +60,7 @@ class Sender:
 
     Attributes:
         max_elements: the number of list elements that may be read from one call (`count_elements`).
+        memory_limit: that of its process, if it is known. It bounds what is built from one of its values.
         decoded_bytes: the memory of the decoded arguments of its suspended calls.
         on_growth: called with each increase of `decoded_bytes`.
         on_cpu: called with the nanoseconds of each step of work on its large messages.
@@ -67,10 +68,19 @@ class Sender:
         wait_for_room: awaited with the size of a large reply, before the sender is charged for it.
     """
 
-    __slots__ = ("account", "decoded_bytes", "max_elements", "on_cpu", "on_growth", "wait_for_room")
+    __slots__ = (
+        "account",
+        "decoded_bytes",
+        "max_elements",
+        "memory_limit",
+        "on_cpu",
+        "on_growth",
+        "wait_for_room",
+    )
 
     def __init__(self, max_elements: int) -> None:
         self.max_elements = max_elements
+        self.memory_limit: int | None = None
         self.decoded_bytes = 0
         self.account: str | None = None
         self.on_cpu: Callable[[int], None] | None = None

@@ -10,6 +10,9 @@ decides in which thread the function runs. `error_replies.py` and `error_message
 sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
 cannot cancel.
 
+A typed argument is built within its sender's memory limit. Before a value of numpy or pandas is built, or its
+library imported, `library_hints.py` checks that the parameter's hint admits it.
+
 An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` keeps the types of
 values in a call of an actor that was found by name.
 

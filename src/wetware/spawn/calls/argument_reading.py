@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
+from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values.plain_steps import SMALL_BYTES, decoding
 from wetware.capnp.client import Client
 from wetware.spawn.calls.decoded_arguments import measuring
@@ -17,9 +19,10 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Packed
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.calls.typed import Arguments
 
-__all__ = ["reading_arguments", "reading_typed_arguments"]
+__all__ = ["reading_arguments", "reading_typed_arguments", "unpacker_for"]
 
 _ARRIVAL_BYTES: Final = 512
 
@@ -30,6 +33,7 @@ def reading_arguments(
     handles: Sequence[Client],
     conventions: Callable[..., Conventions],
     shapes: bytes | memoryview = b"",
+    sender: Sender | None = None,
 ) -> Steps[tuple[Arguments, int, bool]]:
     """Return a call's checked arguments, their memory beyond their message, and whether it is typed.
 
@@ -47,7 +51,7 @@ def reading_arguments(
 
         attach_shapes(sent, shapes)
     converted, built = (
-        yield from reading_typed_arguments(function, packed)
+        yield from reading_typed_arguments(function, packed, sender)
         if packed
         else with_built_size(converting_arguments(function, sent))
     )
@@ -57,10 +61,29 @@ def reading_arguments(
     return converted, max(0, size + built - len(arguments)), packed is not None
 
 
-def reading_typed_arguments(function: Callable[..., object], packed: Packed) -> Steps[tuple[Arguments, int]]:
+def reading_typed_arguments(
+    function: Callable[..., object], packed: Packed, sender: Sender | None = None
+) -> Steps[tuple[Arguments, int]]:
     """Return the checked arguments of a typed call, and the memory of the values that were built."""
     if getattr(function, "refuses_typed", False) is True:
         raise TypeError("this function takes only plain data: call it without `typed`")
-    sent, unpacked = yield from unpacking_arguments(packed)
+    sent, unpacked = yield from unpacking_arguments(packed, unpacker_for(function, sender))
     converted, built = yield from with_built_size(converting_arguments(function, sent))
     return converted, unpacked + built
+
+
+def unpacker_for(
+    function: Callable[..., object] | None, sender: Sender | None, *, plain_numbers: bool = False
+) -> Unpacker:
+    """Return an unpacker for a call, within its sender's limit and its function's hints, if known."""
+    return Unpacker(
+        plain_numbers=plain_numbers,
+        memory_limit=None if sender is None else sender.memory_limit,
+        check_libraries=None if function is None or IS_GUEST else partial(_checking_libraries, function),
+    )
+
+
+def _checking_libraries(function: Callable[..., object], packed: Packed) -> Steps[bool]:
+    from wetware.spawn.calls.library_hints import checking_libraries  # most programs never need it
+
+    return checking_libraries(function, packed)

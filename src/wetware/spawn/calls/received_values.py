@@ -30,15 +30,15 @@ def is_named_class(kind: object) -> bool:
     return is_row or conversion_of(kind) in ("dataclass", "model", "enum")
 
 
-def receiving(packed: Packed, typed: Typed = True) -> Steps[object]:
-    """Build a value. Raises `TypedValueError`."""
+def receiving(packed: Packed, typed: Typed = True, memory_limit: int | None = None) -> Steps[object]:
+    """Build a value, within its sender's `memory_limit` if that is known. Raises `TypedValueError`."""
     listed = typed if isinstance(typed, list | tuple) else ()
-    return Unpacker(partial(_restoring, listed)).unpacking(packed)
+    return Unpacker(partial(_restoring, listed), memory_limit=memory_limit).unpacking(packed)
 
 
-def received(packed: Packed, typed: Typed = True) -> object:
+def received(packed: Packed, typed: Typed = True, memory_limit: int | None = None) -> object:
     """Like `receiving`, in one step."""
-    return packed.plain if packed.shape is None else finish(receiving(packed, typed))
+    return packed.plain if packed.shape is None else finish(receiving(packed, typed, memory_limit))
 
 
 def as_declared(value: object, hint: object) -> object:
