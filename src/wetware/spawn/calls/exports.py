@@ -422,7 +422,8 @@ def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_exten
         yield from receiving_handles(value, places, reply.handles, conventions)
         value = value[1]
     if conventions.typed:
-        value = yield from receiving(opened(value), conventions.typed)
+        memory_limit = None if conventions.sender is None else conventions.sender.memory_limit
+        value = yield from receiving(opened(value), conventions.typed, memory_limit)
     elif conventions.offers_types and (shape := _shape_of(reply)):
         from wetware.spawn.calls.offered_types import restoring_decimals
 

@@ -296,14 +296,14 @@ class ExportedObject(HostObject_Server):
                 )
                 if must_wait or len(arguments) > SMALL_BYTES or handles or (shapes and shapes != NO_SHAPES):
                     conventions = partial(self._conventions, sender=sender)
-                    steps = reading_arguments(function, arguments, handles, conventions, shapes)
+                    steps = reading_arguments(function, arguments, handles, conventions, shapes, sender)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
                     args, kwargs = sent = plain_data.decode(bytes(arguments))
                     packed = take_shape(sent) if kwargs else None
                     is_typed = packed is not None
                     if packed is not None and packed.shape is not None:
-                        typed = reading_typed_arguments(function, packed)
+                        typed = reading_typed_arguments(function, packed, sender)
                         (args, kwargs), size = await self._read(typed, len(arguments), call, must_wait)
                     elif not are_exact_arguments(declaration, args, kwargs):
                         converting = converting_arguments(function, (args, kwargs))
