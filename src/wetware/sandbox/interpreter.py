@@ -233,8 +233,9 @@ class Interpreter:
             request = typed_request(request)
         async with self._owner.requests:
             await self._owner.wake(has_turn=True)
+            memory_limit = self._owner.running.limits.whole.memory
             result = await self._owner.run(request, seconds, on_output)
-        return typed_result(result, typed) if typed else result
+        return typed_result(result, typed, memory_limit) if typed else result
 
     async def call(
         self,

@@ -30,15 +30,16 @@ _log: Final = logging.getLogger("wetware")
 
 @dataclass
 class TypedValue:
-    """A value that was sent with the option `typed`."""
+    """A value that was sent with the option `typed`, by a process with `memory_limit` if that is known."""
 
     packed: Packed
     typed: Typed = True
+    memory_limit: int | None = None
 
     @cached_property
     def value(self) -> object:
         """The value. Raises `TypedValueError`."""
-        return received(self.packed, self.typed)
+        return received(self.packed, self.typed, self.memory_limit)
 
 
 @dataclass

@@ -233,7 +233,7 @@ async def _run(
         memory=info.memory if info is not None else 0,
         seconds=time.monotonic() - started,
     )
-    return typed_result(result, typed) if typed else result
+    return typed_result(result, typed, limits.memory) if typed else result
 
 
 def _apply_shell_options(

@@ -47,7 +47,9 @@ def typed_request(request: Request) -> Request:
     return {**request, "source": TYPED_SOURCE, "values": values}
 
 
-def typed_result(result: Result, typed: Typed) -> Result:
+def typed_result(result: Result, typed: Typed, memory_limit: int | None = None) -> Result:
     """Return the result of a typed request, whose value is built on first use."""
     sent = plain_field(result)
-    return replaced(result, value=TypedValue(opened(sent), typed)) if is_envelope(sent) else result
+    if not is_envelope(sent):
+        return result
+    return replaced(result, value=TypedValue(opened(sent), typed, memory_limit))
