@@ -11,7 +11,7 @@ import re
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import count, islice
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.records import record
 from wetware.base.typed_values.scalars import SPLITTERS, full_name
@@ -20,6 +20,9 @@ from wetware.leashes.approvals.question import ELLIPSIS, format_call
 from wetware.spawn.calls.decorated import open_signature
 from wetware.spawn.calls.handles import Placeholder
 from wetware.spawn.calls.typed import signature_and_hints
+
+if TYPE_CHECKING:
+    from inspect import Signature
 
 __all__ = ["LeashedCall", "UnknownArgumentError", "arguments_by_name", "sanitize", "sanitize_positional"]
 
@@ -105,12 +108,19 @@ def _format_result(result: object) -> str:
     return ELLIPSIS if result == ELLIPSIS else repr(result)
 
 
+def _signature_of(function: Callable[..., object]) -> Signature:
+    try:
+        return signature_and_hints(function).signature  # which is cached
+    except TypeError:  # a hint cannot be resolved, but the record of the failed call must still hide secrets
+        return open_signature(function)
+
+
 def arguments_by_name(
     function: Callable[..., object], positional: Sequence[object], named: Mapping[str, object]
 ) -> dict[str, object]:
     """Return what each parameter will get, and the items of `**kwargs`. Empty if the arguments do not fit."""
     try:
-        bound = signature_and_hints(function).signature.bind(*positional, **named)
+        bound = _signature_of(function).bind(*positional, **named)
     except (TypeError, ValueError):
         return {}
     bound.apply_defaults()
@@ -127,7 +137,7 @@ def sanitize_positional(
     names: list[str] = []
     if function is not None:
         with contextlib.suppress(ValueError, TypeError):  # some built-in functions have no signature
-            for parameter in open_signature(function).parameters.values():
+            for parameter in _signature_of(function).parameters.values():
                 if parameter.kind is parameter.VAR_POSITIONAL:
                     names += [parameter.name] * MAX_ITEMS
                 # keyword-only too, in case the guest passed it by position
