@@ -183,7 +183,7 @@ async def test_guest_that_corrupts_its_output_buffer_cannot_make_the_host_read_b
 
 @pytest.mark.slow
 async def test_c_program_prints_the_same_output_with_and_without_granted_directories(node, tmp_path):
-    """With directories, the program's WASI calls take a different path, through the router."""
+    """With directories, the program's WASI calls go through the handlers for files."""
     program = build.c_program("lines")
     shared = await node.spawn(program, args=["1000"], stdout="capture")
     routed = await node.spawn(program, args=["1000"], stdout="capture", dirs=[Dir(tmp_path, "/d")])

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shutil
 import stat
 
 import pytest
@@ -13,8 +14,10 @@ from wetware import AsyncSandbox, Dir, LocalError
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.wasm.common import abi
 from wetware.wasm.files import file_store
-from wetware.wasm.files.file_types import CREATE
+from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES
+from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.python.command_files import shell_commands
+from wetware.wasm.wasi2 import descriptors
 
 pytestmark = PYTHON_GUESTS
 NEEDS_SHELL = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
@@ -134,13 +137,6 @@ async def test_shell_command_finds_and_changes_its_input_in_cwd(node, project, d
     }
 
 
-async def test_input_that_does_not_fit_twice_stays_at_the_root_with_a_warning(node):
-    async with node.interpreter(limits={"files": 1000}) as python:
-        await value_of(python, "os.mkdir('app'); os.chdir('app')")
-        result = await python.run("len(text('/a'))", files={"a": "x" * 600})
-    assert (result.value, "would exceed the limit `files`" in result.stderr) == (600, True)
-
-
 @pytest.mark.parametrize(
     ("change", "on_disk"),
     [
@@ -152,8 +148,23 @@ async def test_input_that_does_not_fit_twice_stays_at_the_root_with_a_warning(no
         ("open('a', 'w').close(); os.remove('a'); assert not os.path.exists('a')", {}),
         ("assert error_of(open, 'a', 'x') == 'EEXIST'", {}),
         ("held = open('a'); append('a', '2'); assert held.read() == '12'", {}),
-        ("append('in/a', '2'); assert text('in/a') == '12'", {}),
-        ("os.makedirs('in/out'); append('in/out/b', text('in/a'))", {"in/out/b": "1"}),
+        ("append('in/a', '2'); assert text('in/a') == '12'", {"in/a": "12"}),
+        ("os.makedirs('in/out'); append('in/out/b', text('in/a'))", {"in/a": "1", "in/out/b": "1"}),
+        ("append('in/b', '2'); assert sorted(os.listdir('in')) == ['a', 'b']", {"in/a": "1", "in/b": "2"}),
+        ("open('in/b', 'x').close()", {"in/a": "1", "in/b": ""}),
+        ("os.symlink('a', 'in/b')", {"in/a": "1", "in/b": "1"}),
+        ("os.link('in/a', 'in/b')", {"in/a": "1", "in/b": "1"}),
+        ("at = os.open('in', 0); os.mkdir('in/b'); os.stat('a', dir_fd=at)", {"in/a": "1"}),
+        ("os.rename('in', 'out'); assert not os.path.exists('in')", {"out/a": "1"}),
+        ("os.rename('a', 'in/a'); assert not os.path.exists('a')", {"in/a": "1"}),
+        ("assert error_of(os.rename, 'a', 'in') == 'EISDIR'", {}),
+        ("append('/b', '2'); shutil.move('/b', 'a')", {"a": "2"}),
+        ("os.close(os.open('a', os.O_WRONLY | os.O_TRUNC))", {"a": ""}),
+        ("held = open('a'); append('b', '2'); os.replace('b', 'a'); assert held.read() == '1'", {"a": "2"}),
+        ("held = open('a'); pathlib.Path('a').write_text('2'); assert held.read() == '1'", {"a": "2"}),
+        ("held = open('a'); os.rename('a', 'b'); assert held.read() == '1'", {"b": "1"}),
+        ("held = open('a', 'r+'); assert error_of(os.rename, 'a', 'b') == 'EXDEV'", {}),
+        ("old = os.stat('a'); os.rename('a', 'b'); assert os.stat('b').st_mtime == old.st_mtime", {"b": "1"}),
     ],
 )
 async def test_input_moves_into_a_grant_only_if_its_name_would_be_created(
@@ -191,6 +202,98 @@ async def test_input_is_found_through_a_granted_link_and_refused_below_a_file(no
         assert await value_of(python, f"text({path!r})", files={path: "1"}) == "1"
         with pytest.raises(LocalError, match="a granted directory has other content"):
             await python.run("", files={"/work/project/file/a": ""})
+
+
+async def test_rename_replaces_a_data_file_on_the_host(node, project, dirs):
+    source = "os.chdir('/work/project'); append('b', '2'); os.replace('b', 'a'); text('a')"
+    assert await value_of(node, source, dirs=dirs, files={f"{DATA_FILE_PREFIX}/work/project/a": "1"}) == "2"
+    assert (project / "a").read_text() == "2"
+
+
+@pytest.mark.slow
+@NEEDS_SHELL
+@pytest.mark.parametrize("command", ["mv /a .", "cp /a .", "mv /a /tmp/b; mv /tmp/b a"])
+async def test_command_that_puts_an_input_into_a_grant_reaches_the_host(node, project, dirs, command):
+    result = await node.run(command, shell=True, cwd="/work/project", dirs=dirs, files={"a": "1"})
+    assert (result.stderr, (project / "a").read_text()) == ("", "1")
+
+
+@pytest.mark.slow
+@NEEDS_SHELL
+async def test_inputs_do_not_invent_a_missing_cwd_in_a_grant(node, project, dirs):
+    result = await node.run("echo ran", shell=True, cwd="/work/project/typo", dirs=dirs, files={"a": "1"})
+    assert (result.ok, result.stdout, [*project.iterdir()]) == (False, "", [])
+
+
+@pytest.mark.slow
+async def test_sandbox_creates_its_pwd_in_a_grant_before_its_inputs(project, dirs):
+    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project/new"}, files={"a": "1"}) as box:
+        result = await box.run("open('a').read()")
+    assert (result.value, result.stderr, (project / "new").is_dir()) == ("1", "", True)
+
+
+@pytest.mark.parametrize(
+    ("change", "found"),
+    [
+        ("os.remove('same')", ["out/a"]),
+        ("os.rename('same', 'other')", ["out/a"]),
+        ("shutil.rmtree('out'); os.mkdir('out')", ["same"]),
+        ("os.rename('out', 'new'); os.mkdir('out')", ["same", "new/a"]),
+    ],
+)
+async def test_inputs_follow_the_removal_or_rename_of_a_granted_name(node, project, change, found):
+    (project / "same").write_text("1")
+    (project / "out").mkdir()
+    source = f"os.chdir('/work/project'); {change}; [*filter(os.path.exists, ['same', 'out/a', 'new/a'])]"
+    for start in "/work/project", "work/project":
+        files = {f"{start}/same": "1", f"{start}/out/a": "1"}
+        copy = shutil.copytree(project, project.with_name(str(len(start))))
+        granted = [Dir(copy, "/work/project", writable=True)]
+        assert await value_of(node, source, dirs=granted, files=files) == found
+
+
+async def test_input_given_again_replaces_the_moved_one_unless_that_has_changed(node, project, dirs):
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, "os.chdir('/work/project')")
+        for version in "12":
+            source = "append('in/out', text('in/a'))"
+            await value_of(python, source, files={"in/a": version})
+        (project / "in/a").write_text("the host's")
+        result = await python.run("text('in/a')", files={"in/a": "3"})
+    assert ((project / "in/out").read_text(), result.value) == ("12", "the host's")
+    assert "is only at '/in/a'" in result.stderr
+
+
+async def test_check_writable_leaves_an_input_in_memory(node, project, dirs):
+    async with node.interpreter(dirs=dirs, files={"/work/project/a": "1"}) as python:
+        await python.files.check_writable("/work/project/a")
+    assert not [*project.iterdir()]
+
+
+async def test_kill_stops_the_move_of_an_input(node, project, dirs, monkeypatch):
+    written = []
+    write = file_store.FileStore.write
+
+    def counted(store, *arguments):
+        written.append(write(store, *arguments))
+        return written[-1]
+
+    class KilledAfterOneWrite(Mounts):
+        def __init__(self, *arguments, is_ending):
+            super().__init__(*arguments, is_ending=lambda: is_ending() or bool(written))
+
+    monkeypatch.setattr(file_store.FileStore, "write", counted)
+    monkeypatch.setattr(descriptors, "Mounts", KilledAfterOneWrite)
+    files = {"/work/project/a": bytes(3 * MAX_TRANSFER_BYTES)}
+    assert await value_of(node, "error_of(open, '/work/project/a', 'a')", dirs=dirs, files=files) == "EIO"
+    assert (len(written), [*project.iterdir()]) == (1, [])
+
+
+async def test_hint_names_an_input_that_import_misses_in_a_grant(node, dirs):
+    source = "import sys; sys.path.append('/work/project'); import helper"
+    result = await node.run(source, dirs=dirs, files={"/work/project/helper.py": ""})
+    assert "/work/project/helper.py is an input" in result.stderr
+    assert "pip" not in result.stderr
 
 
 # --- writes
@@ -335,3 +438,22 @@ sorted(map(archive.read, archive.namelist()))"""
     assert await value_of(node, source, dirs=dirs) == [b"0", b"1", b"2", b"3"]
     assert [(project / "new" / name).read_text() for name in names] == [*"0123"]
     assert not (project / "old").exists()
+
+
+@pytest.mark.slow
+@NEEDS_SHELL
+async def test_commands_use_the_bytes_of_granted_names(node, project, dirs):
+    latin = project / os.fsdecode(b"caf\xe9")
+    latin.mkdir()
+    (latin / latin.name).write_text("1\n")
+    (project / "x\U0010fee9").touch()
+    (project / os.fsdecode(b"x\xe9")).touch()
+    command = "set -e; rm x\U0010fee9; git init -q; git add -A; git ls-files; cd caf*/; echo 2 >> caf*; /bin/pwd | wc -c"
+    result = await node.run(command, shell=True, cwd="/work/project", dirs=dirs)
+    assert (result.stdout, result.stderr) == ('"caf\\351/caf\\351"\n"x\\351"\n19\n', "")
+    assert (latin / latin.name).read_text() == "1\n2\n"
+
+
+async def test_private_use_characters_stand_for_themselves_in_memory(node, dirs):
+    source = "name = '/\\U0010fee9'; os.mkdir(name); append(name * 2, '1'); os.listdir(name)"
+    assert await value_of(node, source, dirs=dirs) == ["\U0010fee9"]

@@ -185,6 +185,9 @@ class SnippetRunner:
             for name, content in request["files"].items():
                 host.put_file(name, content)
             directory = request.get("directory") or os.getcwd()  # noqa: PTH109 - `Path` is slower
+            if request.get("creates_directory"):
+                with contextlib.suppress(OSError):  # the action that changes to it reports this
+                    os.makedirs(directory, exist_ok=True)  # noqa: PTH103 - as above
             _write_all(2, uploads.copy_to_directory(paths, directory).encode(errors="replace"))
             preload.warn_of_missed_files(paths)
 

@@ -83,7 +83,7 @@ class GuestProtocol:
             request = old_guests.translate({**request, "inline_figures": True})
         if is_new and (directory := self._modes.get("directory")):
             self.start_action["directory"] = directory
-            request = {**request, "directory": directory}
+            request = {**request, "directory": directory, "creates_directory": True}
         flags = self._modes.keys() & {"survive_exit", "exit_code", "keep_modules", "from_template"}
         return {**request, **dict.fromkeys(flags, True)}
 

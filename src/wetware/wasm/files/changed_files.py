@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from wetware.wasm.common import abi
 from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.files.file_types import MAX_TRANSFER_BYTES, FileError
-from wetware.wasm.files.tree_paths import walk
+from wetware.wasm.files.tree_paths import MAX_DEPTH, walk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -49,7 +49,7 @@ class ChangedFiles:
         self.possible = self.is_by_host = self.has_linked_source = False
         self.source_changes = 1
         self.unsent: set[Node] = set()
-        self._folders = {top.inode: top}  # of its mount
+        self._folders = {top.inode: top}  # of all mounts
         self._further: dict[Node, set[_Place]] = {}  # the hard links besides `Node.name`
         self._written: dict[Node, None] = {}  # and the new ones, in order
         self._named: dict[_Place, None] = {}  # the names that existing nodes have got
@@ -72,9 +72,9 @@ class ChangedFiles:
         if name.endswith(".py") or is_link or (node.is_folder and not is_new):
             self.source_changes += 1
             self.has_linked_source |= is_link and name.endswith(".py")
+        if node.is_folder:
+            self._folders[node.inode] = node
         if node.space is self._top.space:
-            if node.is_folder:
-                self._folders[node.inode] = node
             if self.is_by_host:
                 return
             if is_new:
@@ -100,6 +100,15 @@ class ChangedFiles:
                 self._written.pop(node, None)
                 if self._folders.get(node.inode) is node:
                     del self._folders[node.inode]
+
+    def is_at_or_below(self, folder: Node, outer: Node) -> bool:
+        """Return whether a folder is another, or is inside it. Raises `FileError` if it lies too deep."""
+        current: Node | None = folder
+        for _ in range(MAX_DEPTH + 1):
+            if current is None or current is outer or not current.name:
+                return current is outer
+            current = self._folders.get(current.folder_inode)
+        raise FileError(abi.ENAMETOOLONG)
 
     def note_write(self, node: Node) -> None:
         """Record a change of a file's content."""

@@ -30,7 +30,7 @@ from wetware.wasm.files.tree_paths import MAX_LINKS
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["encode_path", "escape_name", "is_entry", "open_beneath", "split_entry"]
+__all__ = ["encode_path", "escape_name", "is_entry", "open_beneath", "split_entry", "unescape_path"]
 
 MAX_WALKED_DEPTH: Final = 200
 """The deepest folder that the walker enters. It holds a descriptor for each level."""
@@ -49,7 +49,7 @@ _syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
 
 
 def escape_name(name: str) -> str:
-    """Return a file's name as valid Unicode, which WASI 0.2 requires. `encode_path` undoes this."""
+    """Return a file's name as valid Unicode, which WASI 0.2 requires. `unescape_path` undoes this."""
 
     def escapes(found: re.Match[str]) -> str:
         return "".join(chr(_FIRST_ESCAPE + byte) for byte in found[0].encode(errors="surrogateescape"))
@@ -57,12 +57,15 @@ def escape_name(name: str) -> str:
     return re.sub(_NEEDS_ESCAPES, escapes, name)
 
 
+def unescape_path(path: str) -> str:
+    """Return the path on disk that a component means, whose listings have the names of `escape_name`."""
+    return path if path.isascii() else path.translate(_SURROGATE_BY_ESCAPE)
+
+
 def encode_path(path: str) -> bytes:
     """Return a path for the kernel. Raises `FileError`."""
     if "\0" in path:  # the kernel would see only the part before it
         raise FileError(abi.EINVAL)
-    if not path.isascii():
-        path = path.translate(_SURROGATE_BY_ESCAPE)
     encoded = path.encode(errors="surrogateescape")
     if len(encoded) > MAX_PATH_BYTES:
         raise FileError(abi.ENAMETOOLONG)

@@ -8,7 +8,6 @@ Invariants:
 3. Every change by path passes `_changing`, and every change of metadata by descriptor `_check_changeable`.
 4. One call transfers at most `MAX_TRANSFER_BYTES`, or reads at most `MAX_LISTING_BYTES` bytes of directory
    entries.
-5. A guest spells new names in UTF-8. It can give other bytes only as the escapes of `escape_name`.
 """
 
 from __future__ import annotations
@@ -29,7 +28,6 @@ from wetware.wasm.files.file_types import (
     CREATE,
     DEFAULT_UMASK,
     DIRECTORY,
-    EILSEQ,
     EXCLUSIVE,
     GRANTED_DEVICE,
     MAX_TRANSFER_BYTES,
@@ -185,8 +183,6 @@ class FileStore:
         how = _HOST_FLAGS_BY_OFLAGS[flags] | (0 if follow else os.O_NOFOLLOW)
         if write:
             how |= os.O_RDWR if read else os.O_WRONLY
-        if flags & CREATE:
-            _check_new_name(path)
         if not (write or flags & (CREATE | TRUNCATE)) or (
             start.grant.writable and not self._nested.protected
         ):
@@ -386,8 +382,6 @@ class FileStore:
     def create_or_remove(self, name: str, directory: int, path: str) -> None:
         """Perform `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         creates = name == "path_create_directory"
-        if creates:
-            _check_new_name(path)
         with self._changing(directory, path, place=not creates) as (folder, entry):
             if creates:
                 os.mkdir(entry, dir_fd=folder)
@@ -420,7 +414,6 @@ class FileStore:
             return os.readlink(name, dir_fd=folder).decode(errors="surrogateescape")
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
-        _check_new_name(new)
         has_slash = path.endswith("/")
         with (
             self._changing(directory, path, follow=has_slash, content=True) as (source, old_name),
@@ -434,7 +427,6 @@ class FileStore:
             os.link(old_name, new_name, src_dir_fd=source, dst_dir_fd=target, follow_symlinks=False)
 
     def rename(self, directory: int, path: str, other: int, new: str) -> None:
-        _check_new_name(new)
         with (
             self._changing(directory, path, content=True, place=True) as (source, old_name),
             self._changing(other, new, place=True) as (target, new_name),
@@ -458,7 +450,6 @@ class FileStore:
                     self._modes.take_over_write_bits(*files)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        _check_new_name(target + path)
         if target.startswith("/"):  # it would mislead the host's programs
             raise FileError(abi.EPERM)
         with self._changing(directory, path) as (folder, name):
@@ -518,13 +509,6 @@ def _without_last_link(start: int, path: bytes) -> bytes:
 
 def _is_folder(folder: int, name: bytes) -> bool:
     return stat.S_ISDIR(os.lstat(name, dir_fd=folder).st_mode)
-
-
-def _check_new_name(path: str) -> None:
-    try:
-        path.encode()
-    except UnicodeError:
-        raise FileError(EILSEQ) from None
 
 
 def _check_no_slash(folder: int, name: bytes, path: str) -> None:

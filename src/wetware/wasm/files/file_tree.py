@@ -47,10 +47,19 @@ from wetware.wasm.files.saved_files import (
     SavedFiles,
     is_valid_name,
 )
-from wetware.wasm.files.tree_changes import KINDS, MAX_NUMBER, Change, FilesBuilder, TreeJournal
+from wetware.wasm.files.tree_changes import (
+    KINDS,
+    MARK_MASK,
+    MAX_NUMBER,
+    SHARED_BITS,
+    SPARE_BITS,
+    Change,
+    FilesBuilder,
+    TreeJournal,
+)
 from wetware.wasm.files.tree_locks import TreeLocks
 from wetware.wasm.files.tree_paths import PathFinder, check_move, resolve, walk
-from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
+from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable, copy_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -74,6 +83,15 @@ class InitialFile(NamedTuple):
     path: str
     content: Chunks | bytearray
     is_data: bool = False
+
+
+class _RestoredInput(NamedTuple):
+    """One name of a saved file that has a mark of `tree_changes.py`."""
+
+    depth: int
+    node: Node
+    folder: Node
+    is_spare: bool
 
 
 class RefusedFileError(FileError):
@@ -213,6 +231,68 @@ class FileTree(TreeLocks):
         for node in contents:
             self.changed.mark_unchanged(node)
 
+    def add_input_copy(self, name: str, path: str) -> None:
+        """Give an input a copy that shares its content, like `add_initial_files`. Raises `FileError`."""
+        above, _, original = self._find_entry(_ROOT_FD, name)
+        if original is None or original.kind != abi.FILETYPE_REGULAR:
+            raise FileError(abi.EINVAL)
+        storage = self._storage
+        storage.separate(original)
+        existing = storage.inodes
+        try:
+            copy = self._file_to_replace(path, is_data=False)
+            storage.keep(copy)
+            if copy is original:
+                return
+            if (
+                original.names > 1
+                or copy.names > 1
+                or original.mode & MARK_MASK
+                or copy.mode != original.mode
+            ):
+                storage.replace_contents(
+                    {copy: copy_of(original.content)}
+                )  # a save could not tell them apart
+            else:
+                storage.resize(copy, 0)
+                folders = above[-1], self._make_parents(path)[0][-1]
+                storage.share(original, copy, folders, is_spare=True)
+        except FileError as error:
+            self._remove_new_entries(path, existing)
+            raise RefusedFileError(error.number, path) from None
+        self.changed.mark_unchanged(copy)
+
+    def remove_leftovers(self, kept_bytes: int) -> None:
+        """See `TreeStorage.remove_leftovers`."""
+        self._storage.remove_leftovers(kept_bytes)
+
+    def node_at(self, path: str) -> Node | None:
+        """Return the writable node at a normalized, absolute path, without following any link."""
+        node: Node | None = self._top
+        for name in path.split("/")[1:]:
+            node = node.content.get(name) if node is not None and node.is_folder else None
+        return node if node is not None and node.name and node.space.writable else None
+
+    def discard(self, path: str, *, has_moved: bool = False) -> None:
+        """Remove what `node_at` finds, with its content. With `has_moved`, it now exists elsewhere."""
+        if (node := self.node_at(path)) is None or node in self._above_grants:
+            return
+        if has_moved:
+            self._storage.keep(node)
+        if node.is_folder:
+            self._storage.empty(node)
+        above, name = self._make_parents(path)
+        self._storage.unlink(above[-1], name)
+
+    def move(self, path: str, new: str) -> None:
+        """Rename by absolute paths, and create the missing parents. Raises `FileError`."""
+        self._make_parents(new)
+        self.rename(_ROOT_FD, path, _ROOT_FD, new)
+
+    def is_open_for_writing(self, node: Node) -> bool:
+        """Return whether any descriptor can change a file."""
+        return bool(node.users) and any(each.writes and each.node is node for each in self._open.values())
+
     def _file_to_replace(self, path: str, *, is_data: bool) -> Node:
         existing = self._storage.inodes
         above, name = self._make_parents(path)
@@ -222,6 +302,7 @@ class FileTree(TreeLocks):
         if file.kind != abi.FILETYPE_REGULAR:
             raise FileError(abi.EISDIR)
         check_writable(file)
+        self._storage.note_open(file)  # or it could be removed to make space for the other files
         for node in (*above, file) if is_data else ():
             # Also new folders: even an empty one can be imported, as a namespace package.
             if node.space.writable and node.inode > existing:
@@ -281,6 +362,8 @@ class FileTree(TreeLocks):
         for top in tops:
             storage.empty(top)
         nodes, times = {number: top for top, number in tops.items()}, {}
+        depths = {ROOT: 0, TMP: 1, UNLINKED: 1}
+        inputs: dict[int, list[_RestoredInput]] = {}
         for entry in saved.walk() if entries is None else entries:
             folder = nodes.get(TMP if entry.folder == UNLINKED else entry.folder)
             if folder is None:
@@ -289,7 +372,17 @@ class FileTree(TreeLocks):
             if mounted is not None and mounted.is_folder and stat.S_ISDIR(entry.mode):
                 nodes[entry.inode] = mounted  # all processes may share it, so it stays as it is
                 continue
-            node = nodes[entry.inode] = self._restore_entry(folder, entry, nodes.get(entry.inode))
+            depth = depths[entry.inode] = depths.get(entry.folder, 0) + 1
+            mark = entry.mode & MARK_MASK if stat.S_ISREG(entry.mode) else 0
+            if len(inputs.get(entry.inode, ())) == 2:  # an earlier release has added a hard link
+                node = self._restore_entry(folder, entry, nodes[entry.inode])
+            elif mark in (SHARED_BITS, SPARE_BITS):  # each name gets its own node, and the first the content
+                names = inputs.setdefault(entry.inode, [])
+                node = self._restore_entry(folder, entry._replace(mode=entry.mode & ~MARK_MASK), None)
+                names.append(_RestoredInput(depth, node, folder, mark == SPARE_BITS))
+                nodes.setdefault(entry.inode, node)
+            else:
+                node = nodes[entry.inode] = self._restore_entry(folder, entry, nodes.get(entry.inode))
             times[node] = entry.modified
             if entry.folder == UNLINKED:  # it has a name until the interpreter has reopened it
                 journal.rename(folder, entry.name, removed=False)
@@ -299,6 +392,8 @@ class FileTree(TreeLocks):
         for node, modified in times.items():  # only now, because adding files changes the times of folders
             node.modified = modified
         storage.inodes = max([storage.inodes, *nodes])
+        for names in inputs.values():
+            self._restore_input(names)
         for opened in self._open.values():
             if not opened.node.names:  # a restored file may have its number
                 opened.node.inode = storage.inodes = storage.inodes + 1
@@ -311,6 +406,25 @@ class FileTree(TreeLocks):
         for path in self._standard:
             self.add_standard_folder(path)
         self.add_folders_above(self._grants)
+
+    def _restore_input(self, names: list[_RestoredInput]) -> None:
+        """Make the nodes for the names of a marked file share their content again. Raises `FileError`."""
+        first = names[0]
+        if len(names) == 1:
+            if first.is_spare:
+                self._storage.add_leftover(first.node, first.folder)
+            return
+        if first.node.names > 1:  # all names are hard links, as they were for the release that saved them
+            second = names[1]
+            self._storage.link([second.folder], second.node.name, first.node, saved=True)
+            return
+        original, copy = sorted(names, key=lambda each: each.depth)
+        if copy is first:
+            original.node.content, copy.node.content = copy.node.content, original.node.content
+            copy.node.space.used -= original.node.size
+            original.node.space.used += original.node.size
+        copy.node.inode = self._storage.inodes = self._storage.inodes + 1
+        self._storage.share(original.node, copy.node, (original.folder, copy.folder), is_spare=first.is_spare)
 
     def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:
         """Add an entry. `node` is given if it is a further name of a file."""
@@ -407,6 +521,8 @@ class FileTree(TreeLocks):
                 check_writable(node)
                 if flags & TRUNCATE and not created:
                     self._storage.resize(node, 0)
+        if node.is_spare:
+            self._storage.note_open(node)
         opened = OpenFile(node, above, reads=read, writes=write, created=created)
         # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.
         opened.awaits_peer = node.kind == FILETYPE_FIFO and not name.startswith(UNLINKED_PREFIX)
@@ -605,7 +721,9 @@ class FileTree(TreeLocks):
         if node.space is not there[-1].space or node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
         check_writable(node)
-        check_move(node, above, replaced, there)
+        if node.is_folder and self.changed.is_at_or_below(there[-1], node):
+            raise FileError(abi.EINVAL)
+        check_move(node, above, replaced)
         self._storage.link(there, last, node, moved=(above[-1], name))
 
     def read_link(self, directory: int, path: str) -> str:
@@ -654,6 +772,7 @@ class FileTree(TreeLocks):
         """Free the files of a process that has ended."""
         self._top.content, self._standard, self._saved, self._storage.journal = {}, {}, None, None
         self._above_grants = {}
+        self._storage.forget_inputs()
         self.changed.clear()
 
 

@@ -32,7 +32,7 @@ from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError, Out
 from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS, is_command
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
@@ -91,13 +91,22 @@ def mount_path(guest: str) -> str:
 
 
 def check_path(path: str) -> None:
-    """Raise `FileError` for a path or a link's target that no store can hold."""
+    """Raise `FileError` for a path or a link's target that the tree cannot hold."""
+    _check_form(path)
+    _check_utf_8(path)
+
+
+def _check_form(path: str) -> None:
     if not path or "\0" in path:
         raise FileError(abi.EINVAL if path else abi.ENOENT)
+    if len(path.encode(errors="replace")) > MAX_PATH_BYTES:
+        raise FileError(abi.ENAMETOOLONG)
+
+
+def _check_utf_8(path: str) -> None:
     try:
-        if len(path.encode()) > MAX_PATH_BYTES:
-            raise FileError(abi.ENAMETOOLONG)
-    except UnicodeError:  # Python, results and saved sessions could not name such a file
+        path.encode()
+    except UnicodeError:  # results and saved sessions could not name such a file
         raise FileError(EILSEQ) from None
 
 
@@ -114,6 +123,8 @@ class Mounts:
         tree: The files in memory.
         grants: The store's descriptor for each granted path, which is "" for the root.
         steps_taken: The cost of all lookups so far, in components of a path in memory.
+        moved_inputs: The versions of the files that `granted_inputs.py` has last moved, oldest first.
+        is_ending: Returns whether the sandbox has been killed, for calls that can take long.
     """
 
     __slots__ = (
@@ -124,11 +135,21 @@ class Mounts:
         "_separate_grants",
         "_store",
         "grants",
+        "is_ending",
+        "moved_inputs",
         "steps_taken",
         "tree",
     )
 
-    def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
+    def __init__(
+        self,
+        tree: FileTree,
+        store: FileStore | None,
+        directories: Sequence[OpenDirectory],
+        is_ending: Callable[[], bool],
+    ) -> None:
+        self.is_ending = is_ending
+        self.moved_inputs: dict[tuple[int, ...], None] = {}
         self.tree, self._store = tree, store
         self.steps_taken = self._bin_folder = 0
         paths = (mount_path(each.guest) for each in directories)
@@ -158,7 +179,7 @@ class Mounts:
         top = self.tree.get_open_file(self.tree.roots[0]).node
         if (place := self._locate_plain(top, path, physical=physical)) is not None:
             return place
-        check_path(path)
+        _check_form(path)
         steps = [_Step("", top, "" if "" in self.grants else None)]
         pending = [name for name in reversed(path.split("/")) if name]
         # Otherwise, a store follows the links in its directories itself, which takes one call for all.
@@ -206,7 +227,7 @@ class Mounts:
         """Resolve the usual kind of path in one pass, with the result of `locate`. Return None for any other.
 
         It is short and normalized, and leads through searchable folders to an ordinary file in memory, or
-        into a grant that nothing overlaps. There, a name need not be UTF-8 to be read.
+        into a grant that nothing overlaps.
         """
         if len(path) > MAX_PLAIN_CHARACTERS or path[:1] != "/" or "\0" in path or _UNUSUAL_NAME.search(path):
             return None
@@ -320,6 +341,7 @@ class Mounts:
             kind = self._type_on_disk(step, follow=node is not None and not physical)
             if kind is not None or not has_other:
                 return step, kind
+        _check_utf_8(name)
         return _Step(path, node, None), node.kind if node else abi.FILETYPE_DIRECTORY if is_parent else None
 
     def _type_on_disk(self, step: _Step, *, follow: bool) -> int | None:

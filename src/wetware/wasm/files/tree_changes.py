@@ -4,6 +4,8 @@ Invariants:
 
 1. The journal forgets what is created and removed between two calls of `take`, so the tree bounds its size.
 2. Changes are untrusted, and take effect together, at `COMMIT`.
+3. An input and the copy that shares its content are saved as hard links. Mode bits that mean nothing on a file
+   without execute permission tell them from real ones (`SHARED_BITS`, `SPARE_BITS`).
 """
 
 from __future__ import annotations
@@ -31,7 +33,18 @@ if TYPE_CHECKING:
 
     from wetware.wasm.files.file_nodes import Node
 
-__all__ = ["KINDS", "MAX_NUMBER", "RESULT", "SNAPSHOT", "Change", "FilesBuilder", "TreeJournal"]
+__all__ = [
+    "KINDS",
+    "MARK_MASK",
+    "MAX_NUMBER",
+    "RESULT",
+    "SHARED_BITS",
+    "SNAPSHOT",
+    "SPARE_BITS",
+    "Change",
+    "FilesBuilder",
+    "TreeJournal",
+]
 
 Change = tuple[int, int, bytes]
 """A kind, a number and data."""
@@ -44,6 +57,11 @@ COMMIT, SNAPSHOT = 6, 7
 RESULT: Final = 8
 """Follows a `COMMIT` of the files that a reply lists. Only `FileMirror` handles it."""
 MAX_NUMBER: Final = 1 << 62
+MARK_MASK: Final = 0o7111
+SHARED_BITS: Final = 0o5000
+"""In a saved file's mode under `MARK_MASK`: its two names are an input and its copy."""
+SPARE_BITS: Final = 0o7000
+"""Like `SHARED_BITS`, with `Node.is_spare`. One of the names may have been removed."""
 KINDS: Final = {
     stat.S_IFREG: abi.FILETYPE_REGULAR,
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
@@ -116,7 +134,8 @@ class TreeJournal:
         if self._new or self._edited or self._dropped:
             yield from ((DROP, inode, b"") for inode in self._dropped)
             for node in sorted({*self._new, *self._edited}, key=lambda each: each.inode):
-                yield from self._describe(node, None if node in self._new else self._edited[node])
+                if node.original is None:
+                    yield from self._describe(node, None if node in self._new else self._edited[node])
             self._new, self._edited, self._names, self._dropped = set(), {}, {}, []
             yield COMMIT, 0, b""
 
@@ -134,7 +153,8 @@ class TreeJournal:
         content = node.content if node.kind == abi.FILETYPE_REGULAR or is_open else b""
         if node.kind == abi.FILETYPE_SYMBOLIC_LINK:
             content = node.content.encode(errors="surrogateescape")
-        mode, modified = _TYPE_BITS[node.kind] | node.mode & 0o7777, max(0, min(node.modified, MAX_NUMBER))
+        mode = _TYPE_BITS[node.kind] | _saved_mode_bits(node)
+        modified = max(0, min(node.modified, MAX_NUMBER))
         status = _TOP_STATUS if node in self._tops else _STATUS.pack(mode, modified, len(content))
         yield NEW if chunks is None else EDIT, self._tops.get(node, node.inode), status
         for index in range(len(content) // CHUNK_BYTES + 1) if chunks is None else sorted(chunks):
@@ -145,7 +165,18 @@ class TreeJournal:
             is_saved = (
                 found is not None and found.space is node.space and found not in self._hidden.get(name, ())
             )
-            yield NAME, found.inode if is_saved else 0, name.encode(errors="surrogatepass")
+            inode = (found.original or found).inode if is_saved else 0
+            yield NAME, inode, name.encode(errors="surrogatepass")
+
+
+def _saved_mode_bits(node: Node) -> int:
+    """Return a node's permission bits, with the marks of invariant 3."""
+    bits = node.mode & 0o7777
+    if node.is_spare or node.has_copy:
+        return bits | (SPARE_BITS if node.is_spare else SHARED_BITS)
+    if node.kind == abi.FILETYPE_REGULAR and bits & MARK_MASK in (SHARED_BITS, SPARE_BITS):
+        return bits & ~stat.S_ISVTX  # or it would look like a mark
+    return bits
 
 
 class FilesBuilder:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
@@ -88,13 +87,8 @@ def is_command(top: Node, name: str) -> bool:
     return node is not None
 
 
-def check_move(node: Node, above: list[Node], replaced: Node | None, there: list[Node]) -> None:
-    """Raise `FileError` unless a rename may move `node` to the place of `replaced`.
-
-    Each of the two is passed together with its parent folders.
-    """
-    if node.is_folder and _contains(node, there):
-        raise FileError(abi.EINVAL)
+def check_move(node: Node, above: list[Node], replaced: Node | None) -> None:
+    """Raise `FileError` unless a rename may replace `replaced` by `node`, whose parent folders are `above`."""
     if replaced is None:
         return
     if replaced.is_folder != node.is_folder and replaced not in above:
@@ -103,25 +97,22 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
         raise FileError(abi.ENOTEMPTY)
 
 
-def _contains(folder: Node, chain: list[Node]) -> bool:
-    """Return whether a folder is, or has below it, the last of a path's folders."""
-    # A descriptor remembers the folders that were above it when it was opened. They may have moved since.
-    if all(inner.folder_inode == outer.inode for outer, inner in pairwise(chain) if inner.name):
-        return folder in chain
-    return folder is chain[-1] or any(each is chain[-1] for _, each in walk("", folder))
-
-
 def walk(
-    place: str, folder: Node, *, only: Mapping[Node, Mapping[str, Node]] | None = None
+    place: str,
+    folder: Node,
+    *,
+    only: Mapping[Node, Mapping[str, Node]] | None = None,
+    copies_entries: bool = False,
 ) -> Iterator[tuple[str, Node]]:
     """Yield the files and folders below a folder, with their paths, within one `StorageSpace` (mount).
 
     Raises `FileError` at a path that is too long, which relative paths and renames can produce.
-    `only` has the entries to visit, by folder.
+    `only` has the entries to visit, by folder. With `copies_entries`, the caller may remove files meanwhile.
     """
 
     def entries_of(node: Node) -> Iterator[tuple[str, Node]]:
-        return iter((node.content if only is None else only.get(node, {})).items())
+        entries = (node.content if only is None else only.get(node, {})).items()
+        return iter([*entries] if copies_entries else entries)
 
     path, pending = place, [(len(place), entries_of(folder))]
     while pending:

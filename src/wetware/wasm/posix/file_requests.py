@@ -61,6 +61,8 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
                 return FileReply(content=file.read_at(CHUNK_BYTES, offset))
         case "create" if not offset:
             _create(files, path, content)
+        case "write" if not content:  # this only checks the permission
+            _open_regular(files, path, 0, write=True, moves_input=False).release()
         case "create" | "write":
             with _open_regular(
                 files, path, CREATE | TRUNCATE if operation == "create" else 0, write=True
@@ -101,13 +103,15 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
     return FileReply()
 
 
-def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) -> Description:
+def _open_regular(
+    files: ProcessFiles, path: str, flags: int, *, write: bool, moves_input: bool = True
+) -> Description:
     """Open a file, but not a device, which may have no end, or a pipe, whose peer would notice."""
     kind = abi.FILETYPE_REGULAR
     with contextlib.suppress(FileError):  # `open` reports it, or creates the file
         found = files.stat(path)
         kind = found.filetype
-        if write and found.device == IN_MEMORY_DEVICE:
+        if write and moves_input and found.device == IN_MEMORY_DEVICE:
             flags |= CREATE  # an input then moves into its grant, whichever request changes it
     if kind != abi.FILETYPE_REGULAR:
         raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)

@@ -23,7 +23,15 @@ from wetware.wasm.files.file_types import (
     FileUser,
     Stat,
 )
-from wetware.wasm.files.granted_inputs import place_for_file, place_for_folder
+from wetware.wasm.files.granted_inputs import (
+    discard_hidden,
+    follow_rename,
+    make_folder,
+    place_for_file,
+    place_for_new_name,
+    places_for_link,
+    places_for_rename,
+)
 from wetware.wasm.files.listing import entries
 from wetware.wasm.files.mounts import MAX_PLAIN_CHARACTERS, Place, check_path, check_permission
 from wetware.wasm.files.open_files import Descriptor
@@ -115,15 +123,6 @@ class ProcessFiles(DescriptorTable):
         folder.descriptor.files.user = self.user
         return folder
 
-    def _in_one_store(self, source: Place, target: Place) -> tuple[Place, Place]:
-        """Return the two places of a rename or a link, which may move an input into its grant."""
-        if source.files is not target.files:
-            source = place_for_file(self.sandbox.mounts, source)
-            target = place_for_file(self.sandbox.mounts, target)
-        if source.files is not target.files:
-            raise FileError(abi.EXDEV)
-        return source, target
-
     def _named_description(self, number: int) -> Description:
         if number not in self._table:
             raise FileError(abi.ENOENT)
@@ -154,8 +153,10 @@ class ProcessFiles(DescriptorTable):
                 new.append, new.blocking = append, blocking
                 return new
             place = (self._locate if oflags & CREATE else self._find)(path, at, follow=follow)
-            if oflags & CREATE and not exclusive:
-                place = place_for_file(self.sandbox.mounts, place)
+            if exclusive:
+                place = place_for_new_name(self.sandbox.mounts, place)
+            elif oflags & CREATE or (oflags & TRUNCATE and place.node is not None):  # `cp` only truncates
+                place = place_for_file(self.sandbox.mounts, place, truncates=bool(oflags & TRUNCATE))
             files, directory, inside, absolute, node, _, named = place
             if named is not None:
                 if oflags & DIRECTORY and self._named_description(named).filetype != abi.FILETYPE_DIRECTORY:
@@ -289,7 +290,8 @@ class ProcessFiles(DescriptorTable):
 
     def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
         with self.sandbox.lock:
-            place = place_for_folder(self.sandbox.mounts, self._locate(path, at))
+            if (place := make_folder(self.sandbox.mounts, self._locate(path, at))) is None:
+                return
             try:
                 check_permission(place.folder, stat.S_IWUSR)
                 place.files.create_or_remove("path_create_directory", place.directory, place.path)
@@ -309,6 +311,7 @@ class ProcessFiles(DescriptorTable):
             place = self._locate(path, at)
             check_permission(place.node and place.folder, stat.S_IWUSR)
             place.files.create_or_remove("path_remove_directory", place.directory, place.path)
+            discard_hidden(self.sandbox.mounts, place)
 
     def unlink(self, path: str, *, at: int | None = None) -> None:
         with self.sandbox.lock:
@@ -317,16 +320,18 @@ class ProcessFiles(DescriptorTable):
                 raise FileError(abi.EISDIR if _type_of(place) == abi.FILETYPE_DIRECTORY else abi.ENOTDIR)
             check_permission(place.node and place.folder, stat.S_IWUSR)
             place.files.create_or_remove("path_unlink_file", place.directory, place.path)
+            discard_hidden(self.sandbox.mounts, place)
 
     def rename(self, old: str, new: str, *, at: int | None = None, new_at: int | None = None) -> None:
         with self.sandbox.lock:
             # Linux reports a bad folder of the source before one of the target.
             source, target = self._locate(old, at, physical=".." in new), self._locate(new, new_at)
-            source, target = self._in_one_store(source, target)
+            source, target = places_for_rename(self.sandbox.mounts, source, target)
             if source.node is not None:
                 check_permission(source.folder, stat.S_IWUSR)
                 check_permission(target.folder, stat.S_IWUSR)
             source.files.rename(source.directory, source.path, target.directory, target.path)
+            follow_rename(self.sandbox.mounts, source, target)
 
     def link(
         self, old: str, new: str, *, at: int | None = None, new_at: int | None = None, follow: bool = False
@@ -334,13 +339,14 @@ class ProcessFiles(DescriptorTable):
         with self.sandbox.lock:
             self.stat(old, at=at, follow=follow)  # Linux reports a missing source first
             source = self._locate(old, at, follow=follow, physical=follow)
-            source, target = self._in_one_store(source, self._locate_new(new, new_at))
+            source, target = places_for_link(self.sandbox.mounts, source, self._locate_new(new, new_at))
             source.files.link(source.directory, 0, source.path, target.directory, target.path)
 
     def symlink(self, target: str, path: str, *, at: int | None = None) -> None:
-        check_path(target)
         with self.sandbox.lock:
-            place = self._locate_new(path, at)
+            place = place_for_new_name(self.sandbox.mounts, self._locate_new(path, at))
+            if place.files is self.sandbox.tree:
+                check_path(target)
             place.files.symlink(target, place.directory, place.path)
 
     def _locate_new(self, path: str, at: int | None) -> Place:

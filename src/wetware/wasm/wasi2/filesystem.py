@@ -5,7 +5,7 @@ Invariants:
 1. A descriptor is a number in one of the process's file stores, and stays open while the component holds it
    or a stream made from it. Granted directories are in one store (`file_store.py`). Some programs also have
    an in-memory tree (`Program.file_tree`, `file_tree.py`).
-2. Every path passes `resolved` (`path_view.py`) before it reaches a store.
+2. Every path passes `resolved` or `located` (`path_view.py`) before it reaches a store.
 3. A process with neither granted directories nor a tree has no descriptors.
 
 Source: `wasi:filesystem@0.2.9` (github.com/WebAssembly/WASI, `wasip2/filesystem`).
@@ -23,8 +23,15 @@ from blake3 import blake3
 
 from wetware.wasm.common import abi
 from wetware.wasm.common.bytes_as_text import bytes_of, text_of
-from wetware.wasm.files.confined_paths import escape_name
-from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, FILETYPE_FIFO, FileError, Stat
+from wetware.wasm.files.confined_paths import escape_name, unescape_path
+from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, FILETYPE_FIFO, TRUNCATE, FileError, Stat
+from wetware.wasm.files.granted_inputs import (
+    discard_hidden,
+    follow_rename,
+    make_folder,
+    places_for_link,
+    places_for_rename,
+)
 from wetware.wasm.files.open_files import Cursor, Descriptor
 from wetware.wasm.files.tree_permissions import check_entry, check_open
 from wetware.wasm.runtime.typed_hostcall import ComponentFunction
@@ -39,12 +46,13 @@ from wetware.wasm.wasi2.descriptors import (
     tree_of,
 )
 from wetware.wasm.wasi2.io import OutputStream
-from wetware.wasm.wasi2.path_view import PATH_OF_OPEN_FILE, resolved
+from wetware.wasm.wasi2.path_view import PATH_OF_OPEN_FILE, located, resolved
 from wetware.wasm.wasi2.signatures import FILE_ERROR
 from wetware.wasm.wasi2.snippet_input import standard_input
 
 if TYPE_CHECKING:
     from wetware.wasm.files.file_store import FileStore
+    from wetware.wasm.files.mounts import Place
     from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.wasi2.io import InputStream
 
@@ -122,11 +130,15 @@ def open_at(
         at.files.user = handles.user
         return file_control.open_descriptor_by_command(caller, at, path)
     if not oflags & CREATE:
-        at, path = resolved(caller, at, path, "content", follow=bool(lookup))
+        at, path = resolved(
+            caller, at, path, "overwrite" if oflags & TRUNCATE else "content", follow=bool(lookup)
+        )
     elif oflags & EXCLUSIVE:
-        at, path = resolved(caller, at, path, "entry")
+        at, path = resolved(caller, at, path, "new")
     else:
-        at, path = resolved(caller, at, path, "file", follow=bool(lookup))
+        at, path = resolved(
+            caller, at, path, "empty file" if oflags & TRUNCATE else "file", follow=bool(lookup)
+        )
     if path == PATH_OF_OPEN_FILE and _get_type(caller, at) != "directory":
         return at.duplicate()
     files = at.files
@@ -357,17 +369,26 @@ def _is_same_file(_caller: Caller, descriptor: Descriptor, other: Descriptor) ->
         return False
 
 
+def _check_place(caller: Caller, place: Place, *, exists: bool | None) -> None:
+    _check_entry(caller, Descriptor(place.files, place.directory, frozenset()), place.path, exists=exists)
+
+
 def _create_directory_at(caller: Caller, at: Descriptor, path: str) -> None:
-    at, path = resolved(caller, at, path, "folder")
-    at.files.user = caller.handles.user
-    _check_entry(caller, at, path, exists=False)
-    at.files.create_or_remove("path_create_directory", at.number, path)
+    found = located(caller, at, path)
+    view = caller.handles.view
+    place = found if view is None else make_folder(view.mounts, found)
+    if place is not None:
+        place.files.user = caller.handles.user
+        _check_place(caller, place, exists=False)
+        place.files.create_or_remove("path_create_directory", place.directory, place.path)
 
 
 def _remove(name: str, caller: Caller, at: Descriptor, path: str) -> None:
-    at, path = resolved(caller, at, path, "entry")
-    _check_entry(caller, at, path, exists=True)
-    at.files.create_or_remove(name, at.number, path)
+    place = located(caller, at, path)
+    _check_place(caller, place, exists=True)
+    place.files.create_or_remove(name, place.directory, place.path)
+    if (view := caller.handles.view) is not None:
+        discard_hidden(view.mounts, place)
 
 
 def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
@@ -375,31 +396,27 @@ def unlink_file_at(caller: Caller, at: Descriptor, path: str) -> None:
     _remove("path_unlink_file", caller, at, path)
 
 
-def _in_one_store(
-    caller: Caller, old: tuple[Descriptor, str], new: tuple[Descriptor, str], *, follow: bool = False
-) -> tuple[Descriptor, str, Descriptor, str]:
-    """Resolve the two paths of a rename or a link, which may move an input. Raises `FileError`."""
-    for purpose in "entry", "file":
-        source = resolved(caller, *old, purpose, follow=follow)
-        target = resolved(caller, *new, purpose)
-        if source[0].files is target[0].files:
-            return *source, *target
-    raise FileError(abi.EXDEV)
-
-
 def _link_at(caller: Caller, at: Descriptor, path_flags: Any, path: str, other: Descriptor, new: str) -> None:
     lookup = _lookup_flag_bits(path_flags)
     stat_at(caller, at, lookup, path)  # Linux reports a missing source first
-    at, path, other, new = _in_one_store(caller, (at, path), (other, new), follow=bool(lookup))
-    _check_entry(caller, other, new, exists=False)
-    at.files.link(at.number, lookup, path, other.number, new)
+    source = located(caller, at, path, follow=bool(lookup))
+    target = located(caller, other, new)
+    if (view := caller.handles.view) is not None:
+        source, target = places_for_link(view.mounts, source, target)
+    _check_place(caller, target, exists=False)
+    source.files.link(source.directory, lookup, source.path, target.directory, target.path)
 
 
 def _rename_at(caller: Caller, at: Descriptor, path: str, other: Descriptor, new: str) -> None:
-    at, path, other, new = _in_one_store(caller, (at, path), (other, new))
-    _check_entry(caller, at, path, exists=True)
-    _check_entry(caller, other, new, exists=None)
-    at.files.rename(at.number, path, other.number, new)
+    source = located(caller, at, path)
+    target = located(caller, other, new)
+    if (view := caller.handles.view) is not None:
+        source, target = places_for_rename(view.mounts, source, target)
+    _check_place(caller, source, exists=True)
+    _check_place(caller, target, exists=None)
+    source.files.rename(source.directory, source.path, target.directory, target.path)
+    if view is not None:
+        follow_rename(view.mounts, source, target)
 
 
 def read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
@@ -412,9 +429,9 @@ def read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
 
 
 def _symlink_at(caller: Caller, at: Descriptor, target: str, path: str) -> None:
-    at, path = resolved(caller, at, path, "entry")
+    at, path = resolved(caller, at, path, "new")
     _check_entry(caller, at, path, exists=False)
-    at.files.symlink(target, at.number, path)
+    at.files.symlink(unescape_path(target) if at.files is caller.handles.files else target, at.number, path)
 
 
 def _error_code(_caller: Caller, error: OSError) -> str | None:

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
 from wetware.wasm.common import abi
-from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks, copy_range
+from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks
 from wetware.wasm.common.traps import trap
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError, FileUser
-from wetware.wasm.files.mounts import check_path, mount_path
+from wetware.wasm.files.granted_inputs import is_unchanged_input, replace_moved_input
+from wetware.wasm.files.mounts import Place, check_path, mount_path
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import ENTRY_BYTES
 from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
@@ -36,9 +37,15 @@ if TYPE_CHECKING:
 __all__ = ["copy_input", "put_file", "receive_files"]
 
 MAX_FILES: Final = 1 << 20
+_LEFTOVER_DIVISOR: Final = 8
+"""When inputs arrive, leftovers keep at most this part of the memory, because the heap cannot displace them."""
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
 
 _REASONS: Final = {
+    "cross-device": (
+        "a granted directory has other content at that path, which would hide it: "
+        "use another name, or change the file in that directory"
+    ),
     "exist": "the queue has that path: use another name",
     "is-directory": "is-directory (it is a directory or a link): use another name",
     "not-directory": "not-directory (its path leads through a file or a link): use another name",
@@ -71,7 +78,8 @@ def put_file(caller: Caller, path: str, content: bytes) -> None:
 def copy_input(caller: Caller, name: str, directory: str) -> str:
     """Copy an input into a working directory, and return "" or why that is impossible. Raises `FileError`.
 
-    A link would not do: earlier programs copy or move `/NAME` there themselves.
+    The copy shares the input's content (`files/tree_storage.py`). A link would not do: earlier programs copy
+    or move `/NAME` there themselves.
     """
     tree: FileTree = caller.handles.tree
     node = resolve(tree.get_open_file(tree.roots[0]), name, follow=False)[2]
@@ -79,10 +87,14 @@ def copy_input(caller: Caller, name: str, directory: str) -> str:
     if node is None or not is_input or node.data_only or not caller.handles.view.is_root:
         raise FileError(abi.EINVAL)
     check_path(path := f"{directory}/{name}")
-    content = Chunks()
-    for at in range(0, node.size, CHUNK_BYTES):  # whole chunks are shared, until one of the files changes
-        content.write(at, copy_range(node.content, at, at + CHUNK_BYTES))
-    refusal = _add_files(caller, [_initial_file(path, content)])
+    mounts = caller.handles.view.mounts
+    if mounts.grant_above(mount_path(directory)) is not None:
+        try:
+            place = mounts.locate(directory, follow=True, checks_modes=False)
+            place.files.stat_at(place.directory, 1, place.path)
+        except FileError:  # the copy would make it appear
+            return "the working directory does not exist"
+    refusal = _add_files(caller, [InitialFile(path, node.content)], original=name)
     return f"a copy would exceed the limit `{refusal}`" if refusal in _LIMIT_BY_ERRNO.values() else refusal
 
 
@@ -98,13 +110,15 @@ def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
     held, refusal = 0, ""
     if count > MAX_FILES:  # or discarding empty files could take minutes, in one call
         raise trap(f"a request has {count} files (maximum {MAX_FILES})")
+    _remove_leftovers(caller, caller.limits.memory // _LEFTOVER_DIVISOR)
     for _ in range(count):
         name_size, size = FILE_HEADER.unpack(bytes((yield from _reading(caller, FILE_HEADER.size))))
         held += ENTRY_BYTES + 4 * name_size + size
         if not refusal and name_size > MAX_PATH_BYTES:
             refusal = f"a file name has {name_size} bytes (maximum {MAX_PATH_BYTES})"
         if not refusal and not memory.hold(receive_files, held):
-            refusal = REFUSED_FOR_MEMORY
+            _remove_leftovers(caller, 0)
+            refusal = "" if memory.hold(receive_files, held) else REFUSED_FOR_MEMORY
         name = bytes((yield from _reading(caller, name_size, keeps=not refusal)))
         content = yield from _reading(caller, size, keeps=not refusal)
         if not refusal:
@@ -114,6 +128,11 @@ def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
                 refusal = f"the file name {name[:200]!r} is not UTF-8"
     memory.hold(receive_files, 0)  # the tree charges for them instead
     return refusal or _add_files(caller, files)
+
+
+def _remove_leftovers(caller: Caller, kept_bytes: int) -> None:
+    if (tree := tree_of(caller)) is not None:
+        tree.remove_leftovers(kept_bytes)
 
 
 def _reading(caller: Caller, size: int, *, keeps: bool = True) -> Generator[None, None, Chunks]:
@@ -143,24 +162,41 @@ def _initial_file(path: str, content: Chunks) -> InitialFile:
     )
 
 
-def _first_hidden(caller: Caller, files: Sequence[InitialFile]) -> str | None:
-    """Return the path of a file in whose place the program would read something else from a grant."""
-    store = caller.handles.files
+def _compare_with_grants(
+    caller: Caller, files: Sequence[InitialFile]
+) -> tuple[list[InitialFile], list[Place]]:
+    """Return the files that must be added, and the earlier inputs on the host that they replace.
+
+    Raises `RefusedFileError` if the program would read something else from a grant.
+    """
+    store: FileStore | None = caller.handles.files
     if store is None:
-        return None
+        return [*files], []
     mounts = caller.handles.view.mounts
     store.user = FileUser()  # or closing a file would release the process's record locks on it
-    for path, content, is_data in files:
-        absolute = mount_path(path)
+    needed: list[InitialFile] = []
+    outdated: dict[str, Place] = {}
+    for file in files:
+        absolute = mount_path(file.path)
         grant = mounts.grant_above(absolute)
-        if grant is not None and not is_data:  # a queue's directories are meant to hide a program's files
-            try:
-                if not _has_content(store, mounts.grants[grant], absolute[len(grant) + 1 :] or ".", content):
-                    return path
-            except FileError as error:  # what a grant lacks is looked up in the tree
-                if error.number == abi.ENOTDIR:
-                    return path
-    return None
+        if grant is None or file.is_data:  # a queue's directories are meant to hide a program's files
+            needed.append(file)
+            continue
+        place = Place(store, mounts.grants[grant], absolute[len(grant) + 1 :] or ".", absolute)
+        try:
+            is_equal = _has_content(store, place.directory, place.path, file.content)
+        except FileError as error:  # what a grant lacks is looked up in the tree
+            if error.number == abi.ENOTDIR:
+                raise RefusedFileError(abi.EXDEV, file.path) from None
+            needed.append(file)
+            continue
+        if not is_equal:
+            if not is_unchanged_input(mounts, place):
+                raise RefusedFileError(abi.EXDEV, file.path)
+            outdated[absolute] = place
+        if not (is_equal and file.path.startswith("/")):  # a relative name is needed for its copy
+            needed.append(file)
+    return needed, [*outdated.values()]
 
 
 def _has_content(store: FileStore, directory: int, path: str, content: Chunks | bytearray) -> bool:
@@ -178,22 +214,26 @@ def _has_content(store: FileStore, directory: int, path: str, content: Chunks | 
         store.close(descriptor)
 
 
-def _add_files(caller: Caller, files: Sequence[InitialFile]) -> str:
-    """Add all files and return "", or add none and return why."""
+def _add_files(caller: Caller, files: Sequence[InitialFile], *, original: str | None = None) -> str:
+    """Add all files and return "", or add none and return why. `original` names the input of a single copy."""
     for path, _, is_data in files:
         # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
         if is_data and f"{posixpath.normpath(f'/{path}').lstrip('/')}/".startswith("tmp/.local/"):
             return f"{path[:200]!r} cannot be written: that folder is for installed code: use another name"
     if (tree := tree_of(caller)) is not None:
         tree.user = caller.handles.user
-        if (hidden := _first_hidden(caller, files)) is not None:
-            return (
-                f"{hidden[:200]!r} cannot be written: a granted directory has other content at that path, "
-                "which would hide it: use another name, or change the file in that directory"
-            )
         try:
-            tree.add_initial_files(files)
+            new, outdated = _compare_with_grants(caller, files)
+            if original is None:
+                tree.add_initial_files(new)
+            elif new:
+                tree.add_input_copy(original, new[0].path)
         except RefusedFileError as error:
             why = _REASONS.get(error.code, error.code)
             return _LIMIT_BY_ERRNO.get(error.number) or f"{error.path[:200]!r} cannot be written: {why}"
+        for place in outdated:
+            try:
+                replace_moved_input(caller.handles.view.mounts, place)
+            except FileError as error:
+                return f"{place.absolute[:200]!r} cannot be replaced in its granted directory: {error.code}"
     return ""

@@ -10,9 +10,10 @@ from __future__ import annotations
 import posixpath
 from typing import TYPE_CHECKING, Final, Literal
 
+from wetware.wasm.files.confined_paths import unescape_path
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.files.granted_inputs import place_for_file, place_for_folder
-from wetware.wasm.files.mounts import mount_path
+from wetware.wasm.files.granted_inputs import place_for_file, place_for_new_name
+from wetware.wasm.files.mounts import Place, mount_path
 from wetware.wasm.files.open_files import Descriptor
 
 if TYPE_CHECKING:
@@ -23,15 +24,28 @@ if TYPE_CHECKING:
     from wetware.wasm.runtime.caller import Caller
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["PATH_OF_OPEN_FILE", "PathView", "Purpose", "resolved"]
+__all__ = ["PATH_OF_OPEN_FILE", "PathView", "Purpose", "located", "resolved"]
 
 PATH_OF_OPEN_FILE: Final = "./."
 """The special path, relative to an open file, that reopens it: for `/dev/fd`, and older sessions' `dup`."""
 _MAX_NOTED_CHARACTERS: Final = 384
 """The longest `Descriptor.path`, which the charge for a handle must cover."""
 
-Purpose = Literal["content", "entry", "file", "folder"]
-"""What a call does with a path: use an existing file, change a name, or possibly create a file or folder."""
+Purpose = Literal["content", "overwrite", "entry", "new", "file", "empty file"]
+"""What a call does with a path.
+
+It uses or truncates an existing file, uses or creates a name, or opens a file that it may create, without or
+with truncating it.
+"""
+
+
+def located(caller: Caller, at: Descriptor, path: str, *, follow: bool = False) -> Place:
+    """Return where a component's path leads. `Place.absolute` may be "" if no mount matters."""
+    view: PathView | None = caller.handles.view
+    if view is None:  # without files in memory, a path is confined below its descriptor, as WASI specifies
+        return Place(at.files, at.number, unescape_path(path), "")
+    view.mounts.tree.user = caller.handles.user  # the owner of whatever moves into a grant
+    return view.locate(at, path, follow=follow) or Place(at.files, at.number, view.spelling(at, path), "")
 
 
 def resolved(
@@ -39,9 +53,9 @@ def resolved(
 ) -> tuple[Descriptor, str]:
     """Return the folder and the path to use for a component's call. Raises `FileError`."""
     view: PathView | None = caller.handles.view
-    if view is None:  # without files in memory, a path is confined below its descriptor, as WASI specifies
-        return at, path
-    view.mounts.tree.user = caller.handles.user  # the owner of whatever moves into a grant
+    if view is None:
+        return at, unescape_path(path)
+    view.mounts.tree.user = caller.handles.user  # as in `located`
     return view.resolve(at, path, purpose, follow=follow)
 
 
@@ -82,29 +96,50 @@ class PathView:
 
     def resolve(self, at: Descriptor, path: str, purpose: Purpose, *, follow: bool) -> tuple[Descriptor, str]:
         """See `resolved`. The result's descriptor is borrowed: it must not be dropped."""
-        if not (self.directories or self._may_leave_tree(path)) or path == "." or path[:1] in ("", "/"):
-            return at, path
         if path.endswith("/"):
-            follow = purpose == "content"
-        start = self._path_of(at)
-        if not at.is_root:
-            if not (start and self._needs_mounts(at, path, follow=follow)):
-                return at, path
-        elif at.files is not self.mounts.tree and self.mounts.is_only_on_disk(start.rstrip("/"), path):
-            return at, path  # libc has chosen the deepest grant. If not, the store still confines the path
-        # The modes of folders in memory restrict only commands (`files/tree_permissions.py`).
-        place = self.mounts.locate(f"{start.rstrip('/')}/{path}", follow=follow, checks_modes=False)
+            follow = purpose in ("content", "overwrite")
+        if (place := self.locate(at, path, follow=follow)) is None:
+            return at, self.spelling(at, path)
         if place.node is None and place.descriptor in self.inherited:
             return self.inherited[place.descriptor], PATH_OF_OPEN_FILE
-        if purpose == "file":
-            place = place_for_file(self.mounts, place)
-        elif purpose == "folder":
-            place = place_for_folder(self.mounts, place)
+        if purpose in ("file", "empty file"):
+            place = place_for_file(self.mounts, place, truncates=purpose == "empty file")
+        elif purpose == "overwrite" and place.node is not None:
+            place = place_for_file(self.mounts, place, truncates=True)
+        elif purpose == "new":
+            place = place_for_new_name(self.mounts, place)
         elif purpose == "content" and self.lists_mounts:
             place = self.mounts.existing(place, follow=follow)
         if place.files is at.files and place.directory == at.number:
             return at, place.path
         return Descriptor(place.files, place.directory, at.flags), place.path
+
+    def spelling(self, at: Descriptor, path: str) -> str:
+        """Return a path as the store of a folder spells it. Only the names on disk are escaped."""
+        return path if at.files is self.mounts.tree else unescape_path(path)
+
+    def locate(self, at: Descriptor, path: str, *, follow: bool) -> Place | None:
+        """Return where a path leads, or None if the folder's store can resolve it. Raises `FileError`."""
+        if not (self.directories or self._may_leave_tree(path)) or path == "." or path[:1] in ("", "/"):
+            return None
+        start = self._path_of(at).rstrip("/")
+        if not at.is_root:
+            if not (at.path and self._needs_mounts(at, path, follow=follow)):
+                return None
+        elif at.files is not self.mounts.tree and self.mounts.is_only_on_disk(start, path):
+            # libc has chosen the deepest grant. If not, the store still confines the path.
+            inside = unescape_path(path)
+            return Place(at.files, at.number, inside, f"{start}/{inside}")
+        # The modes of folders in memory restrict only commands (`files/tree_permissions.py`).
+        unescaped = unescape_path(path)
+        try:
+            return self.mounts.locate(f"{start}/{unescaped}", follow=follow, checks_modes=False)
+        except FileError:
+            if unescaped != path:  # in memory, the characters stand for themselves
+                place = self.mounts.locate(f"{start}/{path}", follow=follow, checks_modes=False)
+                if place.files is self.mounts.tree:
+                    return place
+            raise
 
     def _may_leave_tree(self, path: str) -> bool:
         """Return whether a path may name `/bin` or `/dev/fd/N`, which are not entries of the tree."""
@@ -127,4 +162,7 @@ class PathView:
             found = place.files.stat_at(place.directory, 1, place.path)
         except FileError:
             return False
+        tree = self.mounts.tree
+        if folder.files is tree and place.files is not tree:  # it has moved into its grant
+            return True
         return place.files is folder.files and found.number == folder.files.stat(folder.number).number

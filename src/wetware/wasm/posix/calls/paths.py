@@ -196,7 +196,7 @@ def cwd_set(call: Invocation, at: int, path: int, length: int) -> int:
 
 def cwd_get(call: Invocation, buffer: int, size: int, used: int) -> int:
     """Store the working directory, without a terminator."""
-    path = call.files.cwd.encode()
+    path = call.files.cwd.encode(errors="surrogateescape")
     if len(path) > size:
         return _ERANGE
     call.memory.write(buffer, path)

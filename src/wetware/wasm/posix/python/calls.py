@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.guest_protocol.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.wasm.common import abi
+from wetware.wasm.files.confined_paths import escape_name
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
@@ -155,7 +156,9 @@ def describe_start(caller: Caller) -> str:
             "path": process.path,
             "arguments": [*map(_text, process.argv)],
             "environment": [*map(_text, process.env)],
-            "directory": files.cwd,
+            "directory": escape_name(files.cwd)
+            if files.sandbox.mounts.grant_above(files.cwd) is not None
+            else files.cwd,
             "umask": files.umask,
             "ignored": signals_in(process.ignored),
             "descriptors": [
