@@ -1,5 +1,8 @@
 """An input and its copy in the working directory count once, and still act as two files."""
 
+import contextlib
+import sqlite3
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
@@ -63,6 +66,7 @@ async def test_change_of_one_name_leaves_the_other(node, change, expected, resum
     look = "[start('a'), start('/a'), start('b')]"
     async with node.interpreter() as python:
         await value_of(python, PRELUDE)
+        await python.save()  # later saves have only the changes
         await value_of(python, "", files={"a": "11"})
         async with (await python.fork(1))[0] as fork:
             changed = fork if resumes_first else python
@@ -124,3 +128,17 @@ async def test_file_whose_mode_looks_like_a_mark_stays_a_hard_link(node):
         await value_of(python, f"{PRELUDE}open('a', 'w').close(); os.link('a', 'b'); os.chmod('a', 0o7644)")
         async with (await python.fork(1))[0] as fork:
             assert await value_of(fork, "os.path.samefile('a', 'b')")
+
+
+async def test_open_database_that_is_an_input_can_be_written_after_a_resume(node):
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.execute("create table t(x)")
+        files = {"a.db": database.serialize(), "other": ""}
+    count = "db.execute('select count(*) from t').fetchone()[0]"
+    async with node.interpreter() as python:
+        await value_of(python, PRELUDE)
+        source = f"import sqlite3; db = sqlite3.connect('a.db'); {count}; os.stat('a.db').st_ino"
+        inode = await value_of(python, source, files=files)
+        async with (await python.fork(1))[0] as fork:
+            source = f"db.execute('insert into t values (1)'); db.commit(); [{count}, os.stat('a.db').st_ino]"
+            assert await value_of(fork, source) == [1, inode]

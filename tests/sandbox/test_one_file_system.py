@@ -101,6 +101,18 @@ os.rename("b", "a/b")
     assert await value_of(node, source) == ["EINVAL", ["b"]]
 
 
+async def test_rename_through_a_stale_descriptor_does_not_walk_the_moved_folder(node):
+    source = """
+os.makedirs("a/" + "/".join(["x" * 200] * 15)), os.makedirs("c/" + "/".join(["x" * 200] * 15)), os.mkdir("b")
+os.rename("c", "a/" + "/".join(["x" * 200] * 15) + "/c")  # a walk would fail at these long paths
+inner = os.open("b", os.O_RDONLY)
+os.mkdir("d"), os.rename("b", "d/b")
+found = error_of(os.rename, "a", "a", dst_dir_fd=inner)
+os.rename("d/b/a/" + "/".join(["x" * 200] * 15) + "/c", "c")
+found"""
+    assert await value_of(node, source) is None
+
+
 # --- inputs
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_relative_input_is_in_the_working_directory_and_at_the_root(node, isolation):
@@ -154,7 +166,7 @@ async def test_shell_command_finds_and_changes_its_input_in_cwd(node, project, d
         ("open('in/b', 'x').close()", {"in/a": "1", "in/b": ""}),
         ("os.symlink('a', 'in/b')", {"in/a": "1", "in/b": "1"}),
         ("os.link('in/a', 'in/b')", {"in/a": "1", "in/b": "1"}),
-        ("at = os.open('in', 0); os.mkdir('in/b'); os.stat('a', dir_fd=at)", {"in/a": "1"}),
+        ("at = os.open('in', os.O_RDONLY); os.mkdir('in/b'); os.stat('a', dir_fd=at)", {"in/a": "1"}),
         ("os.rename('in', 'out'); assert not os.path.exists('in')", {"out/a": "1"}),
         ("os.rename('a', 'in/a'); assert not os.path.exists('a')", {"in/a": "1"}),
         ("assert error_of(os.rename, 'a', 'in') == 'EISDIR'", {}),
@@ -448,7 +460,10 @@ async def test_commands_use_the_bytes_of_granted_names(node, project, dirs):
     (latin / latin.name).write_text("1\n")
     (project / "x\U0010fee9").touch()
     (project / os.fsdecode(b"x\xe9")).touch()
-    command = "set -e; rm x\U0010fee9; git init -q; git add -A; git ls-files; cd caf*/; echo 2 >> caf*; /bin/pwd | wc -c"
+    command = (
+        "set -e; rm x\U0010fee9; git init -q; git add -A; git ls-files; "
+        "cd caf*/; echo 2 >> caf*; /bin/pwd | wc -c"
+    )
     result = await node.run(command, shell=True, cwd="/work/project", dirs=dirs)
     assert (result.stdout, result.stderr) == ('"caf\\351/caf\\351"\n"x\\351"\n19\n', "")
     assert (latin / latin.name).read_text() == "1\n2\n"

@@ -256,6 +256,7 @@ class FileTree(TreeLocks):
             else:
                 storage.resize(copy, 0)
                 folders = above[-1], self._make_parents(path)[0][-1]
+                storage.number_consecutively(original, copy, above[-1])
                 storage.share(original, copy, folders, is_spare=True)
         except FileError as error:
             self._remove_new_entries(path, existing)
@@ -392,8 +393,9 @@ class FileTree(TreeLocks):
         for node, modified in times.items():  # only now, because adding files changes the times of folders
             node.modified = modified
         storage.inodes = max([storage.inodes, *nodes])
-        for names in inputs.values():
-            self._restore_input(names)
+        storage.inodes += bool(inputs)  # the highest may be that of a copy
+        for inode, names in inputs.items():
+            self._restore_input(names, is_next_inode_free=inode + 1 not in nodes)
         for opened in self._open.values():
             if not opened.node.names:  # a restored file may have its number
                 opened.node.inode = storage.inodes = storage.inodes + 1
@@ -407,7 +409,7 @@ class FileTree(TreeLocks):
             self.add_standard_folder(path)
         self.add_folders_above(self._grants)
 
-    def _restore_input(self, names: list[_RestoredInput]) -> None:
+    def _restore_input(self, names: list[_RestoredInput], *, is_next_inode_free: bool) -> None:
         """Make the nodes for the names of a marked file share their content again. Raises `FileError`."""
         first = names[0]
         if len(names) == 1:
@@ -423,7 +425,10 @@ class FileTree(TreeLocks):
             original.node.content, copy.node.content = copy.node.content, original.node.content
             copy.node.space.used -= original.node.size
             original.node.space.used += original.node.size
-        copy.node.inode = self._storage.inodes = self._storage.inodes + 1
+        if is_next_inode_free:  # see `TreeStorage.number_consecutively`
+            copy.node.inode += 1
+        else:  # an earlier release has used it
+            copy.node.inode = self._storage.inodes = self._storage.inodes + 1
         self._storage.share(original.node, copy.node, (original.folder, copy.folder), is_spare=first.is_spare)
 
     def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:

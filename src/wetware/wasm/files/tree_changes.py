@@ -4,8 +4,8 @@ Invariants:
 
 1. The journal forgets what is created and removed between two calls of `take`, so the tree bounds its size.
 2. Changes are untrusted, and take effect together, at `COMMIT`.
-3. An input and the copy that shares its content are saved as hard links. Mode bits that mean nothing on a file
-   without execute permission tell them from real ones (`SHARED_BITS`, `SPARE_BITS`).
+3. An input and the copy that shares its content are saved as hard links. Mode bits that mean nothing on a
+   file without execute permission tell them from real ones (`SHARED_BITS`, `SPARE_BITS`).
 """
 
 from __future__ import annotations
@@ -110,6 +110,12 @@ class TreeJournal:
             names = self._names.setdefault(folder, {})
             if (existed := names.pop(name, removed)) or not removed:
                 names[name] = existed
+
+    def relink(self, folder: Node, name: str) -> None:
+        """Record that a name of a folder is now saved with another inode."""
+        if folder not in self._new and not folder.space.is_cache:
+            self.edit(folder)
+            self._names.setdefault(folder, {}).setdefault(name, True)
 
     def drop(self, node: Node) -> None:
         """Record that a node has lost its last name."""

@@ -88,7 +88,7 @@ def is_command(top: Node, name: str) -> bool:
 
 
 def check_move(node: Node, above: list[Node], replaced: Node | None) -> None:
-    """Raise `FileError` unless a rename may replace `replaced` by `node`, whose parent folders are `above`."""
+    """Raise `FileError` unless a rename may replace `replaced` by `node`, whose parents are `above`."""
     if replaced is None:
         return
     if replaced.is_folder != node.is_folder and replaced not in above:

@@ -161,7 +161,22 @@ class TreeStorage:
         if self.journal is not None:
             self.journal.edit(original)
             self.journal.drop(copy)
-            self.journal.rename(folders[1], copy.name, removed=True)
+            self.journal.relink(folders[1], copy.name)
+
+    def number_consecutively(self, original: Node, copy: Node, folder: Node) -> None:
+        """Give a copy the inode after that of its original in `folder`, before `share`.
+
+        A save has only the original's. SQLite refuses to write to an open file whose inode has changed.
+        """
+        if copy.inode == original.inode + 1:
+            return
+        if self.journal is not None:
+            self.journal.drop(copy)
+            self.journal.drop(original)
+            self.journal.add(original)
+            self.journal.relink(folder, original.name)
+        original.inode = self.inodes + 1
+        copy.inode = self.inodes = self.inodes + 2
 
     def add_leftover(self, node: Node, folder: Node) -> None:
         """Make a file a leftover."""
@@ -241,7 +256,7 @@ class TreeStorage:
         if self.journal is not None:
             self.journal.edit(original)
             self.journal.add(copy)
-            self.journal.rename(self._input_folders[copy], copy.name, removed=True)
+            self.journal.relink(self._input_folders[copy], copy.name)
         self.keep(node)
         self.keep(twin)
 

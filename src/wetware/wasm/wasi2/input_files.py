@@ -38,7 +38,7 @@ __all__ = ["copy_input", "put_file", "receive_files"]
 
 MAX_FILES: Final = 1 << 20
 _LEFTOVER_DIVISOR: Final = 8
-"""When inputs arrive, leftovers keep at most this part of the memory, because the heap cannot displace them."""
+"""When inputs arrive, leftovers keep at most this part of the memory: the heap cannot displace them."""
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
 
 _REASONS: Final = {
@@ -215,7 +215,7 @@ def _has_content(store: FileStore, directory: int, path: str, content: Chunks | 
 
 
 def _add_files(caller: Caller, files: Sequence[InitialFile], *, original: str | None = None) -> str:
-    """Add all files and return "", or add none and return why. `original` names the input of a single copy."""
+    """Add all files and return "", or add none and return why. For a copy, `original` is the input."""
     for path, _, is_data in files:
         # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
         if is_data and f"{posixpath.normpath(f'/{path}').lstrip('/')}/".startswith("tmp/.local/"):
