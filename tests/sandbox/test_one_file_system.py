@@ -469,6 +469,19 @@ async def test_commands_use_the_bytes_of_granted_names(node, project, dirs):
     assert (latin / latin.name).read_text() == "1\n2\n"
 
 
+@pytest.mark.slow
+@NEEDS_SHELL
+async def test_subprocesses_start_in_a_granted_folder_whose_name_is_not_utf_8(node, project, dirs):
+    (project / os.fsdecode(b"caf\xe9")).mkdir()
+    source = """
+os.chdir("/work/project")
+os.chdir(*os.listdir())
+subprocess.run(["touch", "a"], check=True)
+subprocess.run([sys.executable, "-c", "open('b', 'w')"], check=True)
+sorted(os.listdir())"""
+    assert await value_of(node, source, dirs=dirs) == ["a", "b"]
+
+
 async def test_private_use_characters_stand_for_themselves_in_memory(node, dirs):
     source = "name = '/\\U0010fee9'; os.mkdir(name); append(name * 2, '1'); os.listdir(name)"
     assert await value_of(node, source, dirs=dirs) == ["\U0010fee9"]

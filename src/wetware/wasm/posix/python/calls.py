@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.guest_protocol.process_calls import Operation
 from wetware.errors import LocalError
 from wetware.wasm.common import abi
-from wetware.wasm.files.confined_paths import escape_name
+from wetware.wasm.files.confined_paths import escape_name, unescape_path
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.commands import bounded_search
 from wetware.wasm.posix.component_files import description_of, descriptor_of
@@ -108,7 +108,9 @@ def spawn(
                         files.put(number, process.files.get(own).retain())
                 finally:
                     state.clear_passed()
-                files.chdir(_text(directory))
+                start = _text(directory)
+                is_granted = files.sandbox.mounts.grant_above(start) is not None
+                files.chdir(unescape_path(start) if is_granted else start)  # Python has the escaped names
                 command = _first_executable(files, _words(paths)), _words(arguments), _words(environment)
             except BaseException:
                 files.close_all()
