@@ -13,17 +13,19 @@ import re
 from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.base.steps import BRIEF_VALUES
+from wetware.base.steps import BRIEF_VALUES, finish
 from wetware.base.values import plain_data
 from wetware.base.values.plain_values import to_sendable
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Callable, Collection, Iterable
     from types import NotImplementedType
 
     from wetware.base.steps import Steps
     from wetware.base.values.declared_fields import Declared
+
+    _Check = Callable[[object], Steps[None]]
 
 __all__ = ["SMALL_BYTES", "count_values", "decoding", "encode_or_copy", "encoding"]
 
@@ -165,27 +167,41 @@ def _restoring_key(key: list[object]) -> Steps[object]:
 
 
 def encode_or_copy(
-    value: object, declared: Declared | None = None, *, is_converted: bool = False
+    value: object,
+    declared: Declared | None = None,
+    *,
+    is_converted: bool = False,
+    check: _Check | None = None,
 ) -> bytes | tuple[Steps[bytes], int]:
-    """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size."""
+    """Like `plain_data.encode_converted`. For a large value, return the `encoding` of a copy and its size.
+
+    `check` reads the final plain data, once that has been encoded.
+    """
     container = value if isinstance(value, _CONTAINER_TYPES) else ()
     items = value.values() if isinstance(value, dict) else container  # a subclass may return a generator
     is_flat = len(container) <= _MAX_UNCOPIED_VALUES and _SCALAR_TYPES.issuperset(map(type, items))
     if declared is not None and not (is_flat and type(value) is dict and value.keys() <= declared.flat_keys):
-        return encode_or_copy(to_sendable(value, declared=declared), is_converted=True)
+        return encode_or_copy(to_sendable(value, declared=declared), is_converted=True, check=check)
     if is_flat or _count_if_small([value], _MAX_UNCOPIED_VALUES):  # the first is a shortcut
         try:
-            return plain_data.encode(value)
+            return _encoded(value, check)
         except LocalError:
             pass
-    elif (copied := _encoding_of_copy(value)) is not None:
+    elif (copied := _encoding_of_copy(value, check)) is not None:
         return copied
     if is_converted:
-        return plain_data.encode(value)
-    return encode_or_copy(to_sendable(value), is_converted=True)
+        return _encoded(value, check)
+    return encode_or_copy(to_sendable(value), is_converted=True, check=check)
 
 
-def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
+def _encoded(value: object, check: _Check | None) -> bytes:
+    content = plain_data.encode(value)
+    if check is not None:
+        finish(check(value))
+    return content
+
+
+def _encoding_of_copy(value: object, check: _Check | None) -> tuple[Steps[bytes], int] | None:
     """Copy a value of built-in types. Pickling is the only deep copy that is much faster than encoding."""
     import pickle  # most programs never get here
 
@@ -198,7 +214,10 @@ def _encoding_of_copy(value: object) -> tuple[Steps[bytes], int] | None:
     def steps() -> Steps[bytes]:
         yield BRIEF_VALUES if file.tell() > SMALL_BYTES else 0
         copied = pickle.loads(file.getbuffer())  # noqa: S301 - made here, of built-in types only
-        return (yield from encoding(copied, large_numbers=False))
+        content = yield from encoding(copied, large_numbers=False)
+        if check is not None:
+            yield from check(copied)
+        return content
 
     try:
         BuiltinsPickler(file := io.BytesIO(), 3).dump(value)  # later protocols would let sets pass
