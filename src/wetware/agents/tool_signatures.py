@@ -18,6 +18,7 @@ from wetware.base.values.declared_fields import (
     written_hints,
 )
 from wetware.spawn.calls.decorated import open_signature
+from wetware.spawn.calls.reply_forms import ResultHint
 from wetware.spawn.calls.typed import (
     ConstraintError,
     annotated_function,
@@ -25,6 +26,7 @@ from wetware.spawn.calls.typed import (
     declaration_of_partial,
     has_constraints,
     is_sent_converted,
+    result_hint_of,
 )
 
 if TYPE_CHECKING:
@@ -80,18 +82,21 @@ class ToolSignature:
         text: The name, the parameters and the result's type, as in Python.
         description: `text`, and the first paragraph of the tool's documentation.
         function: The function that implements the tool.
-        result: The records that the result's hint names, if any.
+        result: The hint of its results.
     """
 
     def __init__(self, name: str, tool: Any) -> None:
         self._signature: inspect.Signature | None = None
         self._hints: dict[str, object] = {}
         self.text = f"{name}(...)"
-        self.function = annotated_function(_implementation_of(tool))
+        implementation = _implementation_of(tool)
+        self.function = annotated_function(implementation)
         hints = hints_of(self.function)
-        self.result = declared_for(self.function, "return", hints)
-        if self.result and getattr(tool, "response_format", None) == "content_and_artifact":
-            self.result = self.result.inner(0, is_mapping=False)  # LangChain returns only the content
+        self.result = whole = result_hint_of(implementation)
+        if getattr(tool, "response_format", None) == "content_and_artifact":  # LangChain returns the content
+            content = typing.get_args(whole.hint)[0] if typing.get_origin(whole.hint) is tuple else object
+            required = whole.required and whole.required.inner(0, is_mapping=False)
+            self.result = ResultHint(whole.name, content, whole.module, required)
         self._records = [
             (each, declared_for(self.function, each, hints))
             for each in written_hints(self.function)

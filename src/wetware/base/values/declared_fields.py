@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     _Fields = dict[str, tuple[str, "Declared | None"]]
 
 __all__ = ["Declared", "HintMismatchError", "conversion_of", "declared_as", "declared_for", "hints_of"]
-__all__ += ["fields_set"]
+__all__ += ["alternatives_of", "class_of", "fields_set", "is_record", "parts_of", "specialised"]
 __all__ += ["is_excluded", "is_root_model", "mentions", "sent_fields", "unaliased", "written_hints"]
 
 _CONVERSIONS: Final = {
@@ -110,7 +110,7 @@ def hints_of(owner: object) -> dict[str, object]:
 _class_hints: Final = lru_cache(256)(hints_of)
 
 
-def _specialised(inner: object, outer: object) -> object:
+def specialised(inner: object, outer: object) -> object:
     """Replace the type variables in a part of a generic class or alias by the arguments of `outer`."""
     given = dict(zip(getattr(get_origin(outer), "__parameters__", ()), get_args(outer), strict=False))
     if given and (box := GenericAlias(list, inner)).__parameters__:
@@ -123,11 +123,11 @@ def unaliased(hint: object) -> object:
     if getattr(get_origin(hint), "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
         return get_args(hint)[0]
     if hasattr(hint, "__value__") and get_origin(hint) is not Annotated:
-        return _specialised(hint.__value__, hint)
+        return specialised(hint.__value__, hint)
     return getattr(hint, "__supertype__", hint)
 
 
-def _is_record(kind: type) -> bool:
+def is_record(kind: type) -> bool:
     """Return whether a class is a dataclass, or a model of pydantic, attrs or msgspec."""
     return conversion_of(kind) in {"model", "dataclass"} or bool(_struct_keys(kind))
 
@@ -255,7 +255,7 @@ def _evaluated(text: str, module: str) -> object:
     return _Unresolved(text, (), {})
 
 
-def _alternatives(hint: object, module: str) -> Iterator[_Hint]:
+def alternatives_of(hint: object, module: str) -> Iterator[_Hint]:
     """Yield the classes that a hint allows, with their arguments. `object` stands for any value."""
     kind = get_origin(hint) or hint
     inner = get_args(hint)
@@ -279,40 +279,41 @@ def _alternatives(hint: object, module: str) -> Iterator[_Hint]:
             inner = (_Unresolved(str(hint), (), {}),)
     elif kind is Any or (kind.__name__ == "BaseModel" and kind.__module__.startswith("pydantic.")):
         inner = (object,)
-    elif inner and not issubclass(kind, Iterable | AsyncIterable) and not _is_record(kind):  # as `Awaitable`
+    elif inner and not issubclass(kind, Iterable | AsyncIterable) and not is_record(kind):  # as `Awaitable`
         inner = inner[-1:]
     else:
         yield hint, module
-        for root in _parts(hint, module).values() if is_root_model(kind) else ():
-            yield from _alternatives(*root)
+        for root in parts_of(hint, module).values() if is_root_model(kind) else ():
+            yield from alternatives_of(*root)
         return
     for each in inner:
-        yield from _alternatives(each, module)
+        yield from alternatives_of(each, module)
 
 
-def _class_of(hint: object) -> type:
+def class_of(hint: object) -> type:
+    """Return the class of an alternative, without its arguments."""
     return cast("type", get_origin(hint) or hint)
 
 
 def _field_hint(hint: object, name: str, written: object) -> _Hint:
     """Return a field's hint, with the arguments of its generic class, also those fixed by a subclass."""
-    kind = _class_of(hint)
+    kind = class_of(hint)
     module = kind.__module__
     if name not in _annotations_of(kind) or issubclass(kind, dict):  # a `TypedDict` copies those of its bases
         for base in vars(kind).get("__orig_bases__", kind.__bases__):
-            if any(name in _annotations_of(each) for each in getattr(_class_of(base), "__mro__", ())):
+            if any(name in _annotations_of(each) for each in getattr(class_of(base), "__mro__", ())):
                 written, module = _field_hint(base, name, written)
                 break
-    return _specialised(written, hint), module
+    return specialised(written, hint), module
 
 
-def _parts(hint: object, module: str) -> dict[object, _Hint]:
+def parts_of(hint: object, module: str) -> dict[object, _Hint]:
     """Return the hints of an alternative's fields or items, by name or index. `...` stands for any other."""
-    kind = _class_of(hint)
+    kind = class_of(hint)
     inner = get_args(hint)
     if kind is object or isinstance(kind, _Unresolved):
         return {...: (kind, module)}
-    if _is_record(kind):
+    if is_record(kind):
         return {name: _field_hint(hint, name, each) for name, (_, each) in sent_fields(kind).items()}
     if not issubclass(kind, Iterable | AsyncIterable) or issubclass(kind, str | bytes):
         return {}
@@ -325,20 +326,20 @@ def _parts(hint: object, module: str) -> dict[object, _Hint]:
     if kind is tuple and inner and ... not in inner:
         return {index: (each, module) for index, each in enumerate(inner)}
     for base in getattr(kind, "__orig_bases__", ()):  # as in `class Users(list[User])`
-        if get_args(base) and issubclass(_class_of(base), Iterable):
-            return _parts(_specialised(base, hint), kind.__module__)
+        if get_args(base) and issubclass(class_of(base), Iterable):
+            return parts_of(specialised(base, hint), kind.__module__)
     inner = inner or (getattr(kind, "item_type", object),)  # of pydantic.v1's `conlist`
     return {...: (inner[-1] if issubclass(kind, Mapping) else inner[0], module)}
 
 
 def _may_name_record(hints: Iterable[_Hint], seen: list[_Hint]) -> bool:
-    for each in (found for hint in hints for found in _alternatives(*hint) if found not in seen):
+    for each in (found for hint in hints for found in alternatives_of(*hint) if found not in seen):
         seen.append(each)
-        kind = _class_of(each[0])
+        kind = class_of(each[0])
         if (
-            _is_record(kind)
+            is_record(kind)
             or isinstance(kind, _Unresolved)
-            or _may_name_record(_parts(*each).values(), seen)
+            or _may_name_record(parts_of(*each).values(), seen)
         ):
             return True
     return False
@@ -362,10 +363,12 @@ def declared_as(kind: type) -> Declared:
     return Declared((kind, kind.__module__))
 
 
-def declared_for(owner: object, name: str, resolved: Mapping[str, object]) -> Declared | None:
+def declared_for(
+    owner: object, name: str, resolved: Mapping[str, object], module: str = ""
+) -> Declared | None:
     """Return what a function or class, with its `hints_of`, declares for a name. None restricts nothing."""
     hint = resolved[name] if name in resolved else written_hints(owner).get(name, object)
-    return _declared((hint, getattr(owner, "__module__", "")))
+    return _declared((hint, getattr(owner, "__module__", module)))
 
 
 @lru_cache(256)
@@ -427,15 +430,15 @@ class Declared:
     """
 
     def __init__(self, *hints: _Hint) -> None:
-        found = [each for hint in hints for each in _alternatives(*hint)]
-        self._parts = [(_class_of(hint), _parts(hint, module)) for hint, module in found]
+        found = [each for hint in hints for each in alternatives_of(*hint)]
+        self._parts = [(class_of(hint), parts_of(hint, module)) for hint, module in found]
         self._kinds = [kind for kind, _ in self._parts]
         self._keys = {key for _, parts in self._parts for key in parts}
         self._unresolved = [kind.__name__ for kind in self._kinds if isinstance(kind, _Unresolved)]
-        containers = [(kind, parts) for kind, parts in self._parts if parts and not _is_record(kind)]
+        containers = [(kind, parts) for kind, parts in self._parts if parts and not is_record(kind)]
         self._mappings = [parts for kind, parts in containers if kind is object or issubclass(kind, Mapping)]
         self._sequences = [parts for kind, parts in containers if not issubclass(kind, Mapping)]
-        self.has_only_records = all(kind is NoneType or _is_record(kind) for kind in self._kinds)
+        self.has_only_records = all(kind is NoneType or is_record(kind) for kind in self._kinds)
         self._inner: dict[tuple[object, bool], Declared | None] = {}
         self._chosen: dict[type, tuple[type, _Fields]] = {}
 
@@ -447,7 +450,7 @@ class Declared:
                 name: (key, _declared(*(parts[name] for each, parts in self._parts if each is kind)))
                 for name, (key, _) in sent_fields(kind).items()
             }
-            for kind in filter(_is_record, self._kinds)
+            for kind in filter(is_record, self._kinds)
         }
 
     @cached_property
@@ -556,7 +559,7 @@ class Declared:
         for base in kind.__mro__:
             # A function's local class has no name in its module. Any other could be a namesake.
             if base in self._kinds or (base.__name__ in self._unresolved and "<locals>" in base.__qualname__):
-                return base if _is_record(base) else kind
+                return base if is_record(base) else kind
         for each, fields in self.records.items():
             if fields.keys() <= sent_fields(kind).keys():
                 _check_masks(each, kind)

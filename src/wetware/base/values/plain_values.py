@@ -38,12 +38,13 @@ if TYPE_CHECKING:
     _Rebuilder = Callable[..., object]
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
+__all__ += ["IMAGE_KEY"]
 __all__ += ["HAS_NOTED_DECIMAL", "DecimalText", "convert_record", "marking_decimals", "warn_of_decimal"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
 _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
-_IMAGE_KEY: Final = "$wetware.image"
+IMAGE_KEY: Final = "$wetware.image"
 _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
 HAS_NOTED_DECIMAL: Final = [False]
@@ -322,7 +323,7 @@ def pack_image(mode: str, width: int, height: int, pixels: bytes) -> object:
     """Return plain data that `unpack_images` turns back into an image."""
     import zlib
 
-    return {_IMAGE_KEY: [mode, width, height, zlib.compress(pixels, 1)]}
+    return {IMAGE_KEY: [mode, width, height, zlib.compress(pixels, 1)]}
 
 
 def unpack_images(value: Any, reserve_pixels: Callable[[int], None] | None = None) -> Any:
@@ -330,8 +331,8 @@ def unpack_images(value: Any, reserve_pixels: Callable[[int], None] | None = Non
 
     `reserve_pixels` can refuse an image before it is allocated. Raises `ValueError` for an invalid image.
     """
-    if isinstance(value, dict) and len(value) == 1 and _IMAGE_KEY in value:
-        return _unpack_image(value[_IMAGE_KEY], reserve_pixels)
+    if isinstance(value, dict) and len(value) == 1 and IMAGE_KEY in value:
+        return _unpack_image(value[IMAGE_KEY], reserve_pixels)
     if isinstance(value, dict | list):
         for key, item in value.items() if isinstance(value, dict) else enumerate(value):
             if isinstance(item, dict | list):

@@ -10,6 +10,10 @@ decides in which thread the function runs. `error_replies.py` and `error_message
 sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
 cannot cancel.
 
+A result's type hint selects its fields (`ResultHint`), and so does that of a callback's argument.
+`inherited_hints.py` finds the hints that a method or a generator does not have itself. `undeclared_data.py`
+warns the host of data that a hint does not describe.
+
 An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` keeps the types of
 values in a call of an actor that was found by name.
 

@@ -24,13 +24,13 @@ from wetware.base.values.declared_fields import (
 )
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError, RemoteError
+from wetware.spawn.calls.reply_forms import ResultHint
 from wetware.spawn.calls.typed import converting_each
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from wetware.base.steps import Steps
-    from wetware.base.values.declared_fields import Declared
 
 __all__ = [
     "MAX_TRACEBACK_LENGTH",
@@ -129,7 +129,7 @@ def checked_errors(errors: Iterable[type[Exception]]) -> tuple[type[Exception], 
 
 
 def fields_of(
-    error: Exception, kind: type, converted: Callable[[object, Declared | None], object]
+    error: Exception, kind: type, converted: Callable[[object, ResultHint], object]
 ) -> tuple[list[object], bool]:
     """Return the converted arguments and fields of an exception, as an instance of its listed class.
 
@@ -138,8 +138,12 @@ def fields_of(
     hints = hints_of(kind)
     is_dataclass = conversion_of(kind) == "dataclass"
     names = sent_fields(kind) if is_dataclass else written_hints(kind) or vars(error)
+    sender = f"{kind.__module__}.{kind.__qualname__}"
     fields = {
-        name: converted(getattr(error, name), declared_for(kind, name, hints))
+        name: converted(
+            getattr(error, name),
+            ResultHint(sender, hints.get(name, object), kind.__module__, declared_for(kind, name, hints)),
+        )
         for name in names
         if not name.startswith("_") and hasattr(error, name)
     }

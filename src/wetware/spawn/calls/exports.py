@@ -6,12 +6,14 @@ import asyncio
 import enum
 import inspect
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, cast, get_args
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import finish
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET, encode_typed_call, explained, typed_call_data
 from wetware.base.typed_values.envelope import opened
+from wetware.base.typed_values.packing import SCALAR_TYPES
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import decoding
 from wetware.base.values.plain_values import to_sendable, warn_of_decimal
@@ -47,6 +49,7 @@ from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.object_server import exported_generator
 from wetware.spawn.calls.proxy_method import method_of
 from wetware.spawn.calls.received_values import receiving
+from wetware.spawn.calls.reply_forms import ReplyForm, ResultHint
 from wetware.spawn.calls.typed import converting_each
 
 if TYPE_CHECKING:
@@ -97,7 +100,7 @@ class Proxy(Client):
         errors: The exception classes that keep their class and fields, if the callee lists them too.
     """
 
-    __slots__ = ("_conventions", "_loop")
+    __slots__ = ("_conventions", "_loop", "_parameters")
 
     _handle_kind = "object"
 
@@ -106,10 +109,12 @@ class Proxy(Client):
     ) -> None:
         super().__init__(hook_of(handle))
         self._conventions = _NO_CONVENTIONS
+        self._parameters: Sequence[object] | None = None  # the hints in a callback's `Callable[[…], …]`
         self._loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - documented
         if isinstance(handle, Proxy):
             self._conventions = handle._conventions  # noqa: SLF001 - of this class
             self._loop = handle._loop  # noqa: SLF001 - as above
+            self._parameters = handle._parameters  # noqa: SLF001 - as above
         if typed is not None:
             check_values({"typed": typed})
             self._conventions = self._conventions._replace(typed=typed)
@@ -246,6 +251,8 @@ class Stream:
 def _build_proxy(arrival: Arrival) -> Proxy:
     made = Proxy(arrival.capability)
     made._conventions = arrival.conventions  # noqa: SLF001 - of this file
+    if arrival.hints and isinstance(arrival.hints[0], list):
+        made._parameters = arrival.hints[0]  # noqa: SLF001 - as above
     return made
 
 
@@ -316,9 +323,23 @@ def encode_call(
 def _as_argument(value: object, conventions: Conventions) -> object:
     """Export a function or a generator. Deeper in the arguments, it could be a record's private hook."""
     if isinstance(value, GENERATOR_TYPES):
-        return exported_generator(value, None, conventions.errors)
+        from wetware.spawn.calls.inherited_hints import hint_of_generator  # most calls have none
+
+        return exported_generator(value, hint_of_generator(value), conventions.errors)
     is_function = inspect.isfunction(value) or inspect.ismethod(value) or inspect.isbuiltin(value)
     return exported(value, errors=conventions.errors) if is_function or isinstance(value, partial) else value
+
+
+def _for_callback(value: object, hint: object, conventions: Conventions) -> object:
+    """Convert an argument of a callback like a result, by the hint of its parameter."""
+    if type(value) in SCALAR_TYPES or inspect.isroutine(value) or isinstance(value, partial):
+        return value
+    described = ResultHint(conventions.receiver, hint, "")
+    if isinstance(value, GENERATOR_TYPES):
+        # Unless the hint names the items, the generator's own annotation counts.
+        return exported_generator(value, described, conventions.errors) if get_args(hint) else value
+    form = ReplyForm(is_typed=bool(conventions.typed), keeps_decimals=False, is_for_creator=False)
+    return form.convert(value, described)
 
 
 async def call_over_rpc(
@@ -437,6 +458,10 @@ async def _call(target: Proxy, method: str, /, *args: object, **named: object) -
         call = _call(target, method, *args, **named)
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call, loop))
     conventions = target._conventions  # noqa: SLF001 - as above
+    if not method and (parameters := target._parameters) is not None:  # noqa: SLF001 - as above
+        hints = chain(parameters, repeat(None))  # further arguments are undeclared, like those by name
+        args = tuple(_for_callback(each, next(hints), conventions) for each in args)
+        named = {name: _for_callback(each, None, conventions) for name, each in named.items()}
     listed, by_name, shapes = with_offered_types(args, named, conventions)
     reply = await call_over_rpc(
         target, method, *encode_call(listed, by_name, conventions), conventions, shapes

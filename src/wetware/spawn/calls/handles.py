@@ -89,6 +89,7 @@ class Conventions(NamedTuple):
         wrap: Turns a received handle into the form that the program gets, such as a blocking one.
         offers_types: Whether a call without `typed` offers its types to an actor (`offered_types.py`).
         secret: For an actor's creator, the number that identifies it to that actor (`actor_role.py`).
+        receiver: The name of the function that has got the handle as an argument, for its warning.
     """
 
     typed: Typed = None
@@ -99,6 +100,7 @@ class Conventions(NamedTuple):
     wrap: Callable[[object], object] | None = None
     offers_types: bool = False
     secret: int = 0
+    receiver: str = ""
 
 
 class Arrival(NamedTuple):

@@ -32,7 +32,6 @@ from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_n
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values.declared_fields import (
-    Declared,
     conversion_of,
     declared_for,
     fields_set,
@@ -48,6 +47,7 @@ from wetware.base.values.plain_values import to_sendable
 from wetware.errors import TypedValueError
 from wetware.spawn.calls.decorated import open_signature, supplied_names
 from wetware.spawn.calls.handles import NEEDS_HINT, handle_as
+from wetware.spawn.calls.reply_forms import ResultHint
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -58,6 +58,7 @@ if TYPE_CHECKING:
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
 __all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
+__all__ += ["name_of", "result_hint_of"]
 __all__ += ["annotated_function", "converting_each", "signature_and_hints", "with_built_size"]
 
 
@@ -108,18 +109,18 @@ class _SignatureAndHints(NamedTuple):
 
     Attributes:
         positional: The name and type of each parameter, if all of them can be passed by position.
-        result: The records that the result's hint names, if any.
     """
 
     signature: inspect.Signature
     hints: dict[str, Any]
     positional: tuple[tuple[str, Any], ...] | None
-    result: Declared | None
 
 
 _functions: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
 _methods: Final[WeakKeyDictionary[object, _SignatureAndHints]] = WeakKeyDictionary()
 """The declarations of bound methods, by their underlying function."""
+_results: Final[WeakKeyDictionary[object, ResultHint]] = WeakKeyDictionary()
+"""The functions' own return annotations."""
 
 
 def are_exact_arguments(declaration: _SignatureAndHints, positional: object, named: object) -> bool:
@@ -176,7 +177,7 @@ def bind(
 def _binding(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> Steps[inspect.BoundArguments]:
-    signature, declared, _, _ = signature_and_hints(function)
+    signature, declared, _ = signature_and_hints(function)
     if not all(name in declared and name in signature.parameters for name in named):  # a shortcut
         check_not_fixed(function, named)
     bound = signature.bind(*positional, **named)
@@ -203,12 +204,53 @@ def signature_and_hints(function: Callable[..., Any]) -> _SignatureAndHints:
         signature, hints = declaration_of_partial(function) or _declaration_of_function(function)
         is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
         positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
-        annotated = annotated_function(function)
-        result = declared_for(annotated, "return", hints if annotated is function else hints_of(annotated))
-        found = _SignatureAndHints(signature, hints, positional if is_positional else None, result)
+        found = _SignatureAndHints(signature, hints, positional if is_positional else None)
         if is_cacheable:
             cache[key] = found
     return found
+
+
+def result_hint_of(function: object) -> ResultHint:
+    """Return the hint of a function's results. A method's may come from the bases of its class."""
+    key = function
+    # The instances of a decorator's class share their `__call__`, but not their hints.
+    if inspect.ismethod(function) and "__wrapped__" not in getattr(function.__self__, "__dict__", ()):
+        key = function.__func__
+    is_cacheable = inspect.isfunction(key) or type(key) is partial
+    own = _results.get(key) if is_cacheable else None
+    if own is None:
+        annotated = annotated_function(function)
+        hints = written_hints(annotated) | hints_of(annotated)
+        module = str(getattr(annotated, "__module__", ""))
+        required = declared_for(annotated, "return", hints)
+        own = ResultHint(name_of(annotated), hints.get("return", object), module, required)
+        if is_cacheable:
+            _results[key] = own
+    while isinstance(function, partial):
+        function = function.func
+    if callable(function) and not inspect.isroutine(function):
+        function = function.__call__  # an agent's tool may be any callable object
+    if not inspect.ismethod(function):
+        return own
+    holder = function.__self__
+    kind = holder if isinstance(holder, type) else type(holder)
+    is_generic = isinstance(own.hint, typing.TypeVar) or bool(getattr(own.hint, "__parameters__", False))
+    if len(kind.__mro__) <= 2 or not (own.hint is object or is_generic):
+        return own
+    from wetware.spawn.calls.inherited_hints import inherited_hint  # most granted classes have no base
+
+    with contextlib.suppress(Exception):  # a class can have any attributes, and its call must not fail
+        alias = getattr(holder, "__dict__", {}).get("__orig_class__", kind)  # as from `Repository[User]()`
+        return inherited_hint(function.__func__, alias, own)
+    return own
+
+
+def name_of(function: object) -> str:
+    """Return a function's name with its module, for a warning."""
+    if isinstance(function, partial):
+        return name_of(function.func)
+    named = function if inspect.isroutine(function) else type(function)
+    return f"{getattr(named, '__module__', '')}.{getattr(named, '__qualname__', '')}"
 
 
 def annotated_function(function: object) -> object:
