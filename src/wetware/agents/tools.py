@@ -46,7 +46,7 @@ from wetware.spawn.calls.typed import check_not_fixed
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 
-    from wetware.base.values.declared_fields import Declared
+    from wetware.spawn.calls.reply_forms import ResultHint
 
 __all__ = ["Tools"]
 
@@ -287,16 +287,17 @@ def _problems_of_langchain_input(error: Exception) -> str | None:
 
 
 async def _finish(
-    name: str, work: Awaitable[object], declared: Declared | None, held: contextlib.ExitStack[bool | None]
+    name: str, work: Awaitable[object], declared: ResultHint, held: contextlib.ExitStack[bool | None]
 ) -> object:
     with held:
         result = await work
     return await asyncio.to_thread(_converted, name, result, declared)  # images and figures take long
 
 
-def _converted(name: str, result: object, declared: Declared | None) -> object:
+def _converted(name: str, result: object, declared: ResultHint) -> object:
     try:
-        plain_data.encode(result := to_sendable(result, pack_image, declared))
+        result = declared.convert(result, lambda value, fields: to_sendable(value, pack_image, fields))
+        plain_data.encode(result)
     except Exception as error:  # noqa: BLE001 - a model would otherwise repeat the call
         if not isinstance(error, LocalError):
             _log.exception("cannot convert the result of the tool %s", name)

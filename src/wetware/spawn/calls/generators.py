@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Generator
 
-    from wetware.base.values.declared_fields import Declared
+    from wetware.spawn.calls.reply_forms import ResultHint
 
 __all__ = ["CLOSE", "GENERATOR_TYPES", "NEXT_ITEM", "GeneratorSource"]
 
@@ -40,7 +40,7 @@ class GeneratorSource:
 
     __slots__ = ("_generator", "_state", "declared", "must_close")
 
-    def __init__(self, generator: object, declared: Declared | None) -> None:
+    def __init__(self, generator: object, declared: ResultHint | None) -> None:
         self._generator = generator
         self.declared = declared
         self.must_close = True

@@ -63,16 +63,21 @@ from wetware.spawn.calls.handles import (
 )
 from wetware.spawn.calls.reply_forms import ReplyForm
 from wetware.spawn.calls.shielding import warn_of_cancellation
-from wetware.spawn.calls.typed import are_exact_arguments, converting_arguments, signature_and_hints
+from wetware.spawn.calls.typed import (
+    are_exact_arguments,
+    converting_arguments,
+    name_of,
+    result_hint_of,
+    signature_and_hints,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Sequence
 
     from wetware.base.steps import Steps
-    from wetware.base.values.declared_fields import Declared
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.wire.message_reader import Sender
-    from wetware.spawn.calls.reply_forms import Encoded
+    from wetware.spawn.calls.reply_forms import Encoded, ResultHint
 
 __all__ = [
     "IDEMPOTENCY_KEY",
@@ -104,7 +109,7 @@ IDEMPOTENCY_KEY: Final[ContextVar[str]] = ContextVar("idempotency_key", default=
 
 
 def exported_generator(
-    generator: object, declared: Declared | None, errors: tuple[type[Exception], ...] = ()
+    generator: object, declared: ResultHint | None, errors: tuple[type[Exception], ...] = ()
 ) -> ExportedObject:
     """Turn a generator into the capability behind a `Stream`. See `GeneratorSource` for `declared`."""
     source = GeneratorSource(generator, declared)
@@ -295,7 +300,7 @@ class ExportedObject(HostObject_Server):
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
                 if must_wait or len(arguments) > SMALL_BYTES or handles or (shapes and shapes != NO_SHAPES):
-                    conventions = partial(self._conventions, sender=sender)
+                    conventions = partial(self._conventions, sender=sender, receiver=name_of(function))
                     steps = reading_arguments(function, arguments, handles, conventions, shapes)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
@@ -345,7 +350,7 @@ class ExportedObject(HostObject_Server):
                     await _wait_for_room(sender, len(result))
                 encoded = plain_data.encode_converted(result)
                 return {"result": encoded, "shape": NO_SHAPES} if shapes else {"result": encoded}
-            declared = declaration.result if self.source is None else self.source.declared
+            declared = result_hint_of(function) if self.source is None else self.source.declared
             form = ReplyForm(is_typed, bool(shapes), is_creator)
             try:
                 copied, fields = form.encode(result, declared)
@@ -404,7 +409,7 @@ class ExportedObject(HostObject_Server):
             timer.cancel()
 
     def _conventions(
-        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None
+        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None, receiver: str = ""
     ) -> Conventions:
         heritage = _Heritage(self.errors, self.threads, self._caller)
         return Conventions(
@@ -414,10 +419,11 @@ class ExportedObject(HostObject_Server):
             max_reply_bytes=sys.maxsize if IS_GUEST else MAX_ARGUMENT_BYTES,
             sender=sender,
             offers_types=offers_types,
+            receiver=receiver,
         )
 
     async def _extended(
-        self, name: str, value: object, declared: Declared | None, form: ReplyForm
+        self, name: str, value: object, declared: ResultHint | None, form: ReplyForm
     ) -> tuple[Encoded, dict[str, object]]:
         """Like `ReplyForm.encode`, for an extended reply (`host_object.capnp`)."""
         converted, fields = form.seal(form.convert(value, declared))
