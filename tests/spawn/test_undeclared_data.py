@@ -272,6 +272,23 @@ def test_generator_that_is_an_argument_has_its_functions_hint(caplog):
     assert "users has sent" in only_warning(caplog)
 
 
+@pytest.mark.parametrize("typed", [False, True])
+def test_callback_gets_handles_and_reduced_streams(typed, caplog):
+    async def offer(take: Callable[[AsyncIterator[Public], Proxy, Public], Awaitable[object]]):
+        return await take((each for each in [ADA]), exported(Users(ADA)), None)
+
+    async def take(items: wetware.Stream, users: Proxy, _nobody):
+        return [each async for each in items] + [each async for each in await users.scan()]
+
+    async def main():
+        return await Proxy(exported(offer), typed=typed)(take)
+
+    result = asyncio.run(main())
+    assert repr(result).count("ada") == 2
+    assert "CANARY" not in repr(result)
+    assert caplog.messages == []
+
+
 def test_fields_of_a_listed_exception_are_checked(caplog):
     class TakenError(Exception):
         owner: PublicDict

@@ -251,7 +251,7 @@ class Stream:
 def _build_proxy(arrival: Arrival) -> Proxy:
     made = Proxy(arrival.capability)
     made._conventions = arrival.conventions  # noqa: SLF001 - of this file
-    if arrival.hints and isinstance(arrival.hints[0], list):
+    if arrival.conventions.receiver and arrival.hints and isinstance(arrival.hints[0], list):
         made._parameters = arrival.hints[0]  # noqa: SLF001 - as above
     return made
 
