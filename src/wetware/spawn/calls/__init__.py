@@ -13,6 +13,10 @@ cannot cancel.
 A typed argument is built within its sender's memory limit. Before a value of numpy or pandas is built, or its
 library imported, `library_hints.py` checks that the parameter's hint admits it.
 
+A result's type hint selects its fields (`ResultHint`), and so does that of a callback's argument.
+`inherited_hints.py` finds the hints that a method or a generator does not have itself. `undeclared_data.py`
+warns the host of data that a hint does not describe.
+
 An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` keeps the types of
 values in a call of an actor that was found by name.
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
     from types import CodeType
 
-    from wetware.base.values.declared_fields import Declared
+    from wetware.spawn.calls.reply_forms import ResultHint
 
 __all__ = ["CLOSE", "GENERATOR_TYPES", "NEXT_ITEM", "GeneratorSource", "is_plain_generator"]
 
@@ -53,7 +53,7 @@ class GeneratorSource:
         on_finished: Each is called once, on the event loop, after the generator has ended in any way.
     """
 
-    def __init__(self, generator: object, declared: Declared | None = None) -> None:
+    def __init__(self, generator: object, declared: ResultHint | None = None) -> None:
         self._generator = generator
         self.declared = declared
         self.code: CodeType = getattr(generator, "gi_code", None) or self._async().ag_code

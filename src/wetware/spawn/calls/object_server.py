@@ -63,17 +63,22 @@ from wetware.spawn.calls.handles import (
 )
 from wetware.spawn.calls.reply_forms import ReplyForm
 from wetware.spawn.calls.shielding import warn_of_cancellation
-from wetware.spawn.calls.typed import are_exact_arguments, converting_arguments, signature_and_hints
+from wetware.spawn.calls.typed import (
+    are_exact_arguments,
+    converting_arguments,
+    name_of,
+    result_hint_of,
+    signature_and_hints,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Coroutine, Sequence
 
     from wetware.base.steps import Steps
-    from wetware.base.values.declared_fields import Declared
     from wetware.capnp.rpc.core.capability import Answer
     from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.calls.open_streams import OpenStreams
-    from wetware.spawn.calls.reply_forms import Encoded
+    from wetware.spawn.calls.reply_forms import Encoded, ResultHint
 
 __all__ = [
     "IDEMPOTENCY_KEY",
@@ -106,7 +111,7 @@ IDEMPOTENCY_KEY: Final[ContextVar[str]] = ContextVar("idempotency_key", default=
 
 
 def exported_generator(
-    generator: object, declared: Declared | None, errors: tuple[type[Exception], ...] = ()
+    generator: object, declared: ResultHint | None, errors: tuple[type[Exception], ...] = ()
 ) -> ExportedObject:
     """Turn a generator or its `GeneratorSource` into the capability behind a `Stream`."""
     source = generator if isinstance(generator, GeneratorSource) else GeneratorSource(generator)
@@ -309,7 +314,7 @@ class ExportedObject(HostObject_Server):
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
                 if must_wait or len(arguments) > SMALL_BYTES or handles or (shapes and shapes != NO_SHAPES):
-                    conventions = partial(self._conventions, sender=sender)
+                    conventions = partial(self._conventions, sender=sender, receiver=name_of(function))
                     steps = reading_arguments(function, arguments, handles, conventions, shapes, sender)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
@@ -354,14 +359,14 @@ class ExportedObject(HostObject_Server):
                 else:
                     result = await result
             if isinstance(result, _STREAM_TYPES):
-                result = await self._open_stream(result, declaration.result)
+                result = await self._open_stream(result, result_hint_of(function))
             has_run = True
             if type(result) in _SCALAR_TYPES:
                 if isinstance(result, _TEXT_TYPES) and len(result) > SMALL_BYTES:
                     await _wait_for_room(sender, len(result))
                 encoded = plain_data.encode_converted(result)
                 return {"result": encoded, "shape": NO_SHAPES} if shapes else {"result": encoded}
-            declared = declaration.result if self.source is None else self.source.declared
+            declared = result_hint_of(function) if self.source is None else self.source.declared
             form = ReplyForm(is_typed, bool(shapes), is_creator)
             try:
                 copied, fields = form.encode(result, declared)
@@ -404,7 +409,7 @@ class ExportedObject(HostObject_Server):
             if self.source is not None:
                 self.source.note_if_finished()
 
-    async def _open_stream(self, generator: object, declared: Declared | None) -> ExportedObject:
+    async def _open_stream(self, generator: object, declared: ResultHint | None) -> ExportedObject:
         """Export a generator that a method has returned. Raises `PermissionError` beyond a limit."""
         from wetware.spawn.calls.open_streams import count_stream  # most programs never need it
 
@@ -433,7 +438,7 @@ class ExportedObject(HostObject_Server):
             timer.cancel()
 
     def _conventions(
-        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None
+        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None, receiver: str = ""
     ) -> Conventions:
         heritage = _Heritage(self.errors, self.threads, self._caller, self.stream_limits)
         return Conventions(
@@ -443,10 +448,11 @@ class ExportedObject(HostObject_Server):
             max_reply_bytes=sys.maxsize if IS_GUEST else MAX_ARGUMENT_BYTES,
             sender=sender,
             offers_types=offers_types,
+            receiver=receiver,
         )
 
     async def _extended(
-        self, name: str, value: object, declared: Declared | None, form: ReplyForm
+        self, name: str, value: object, declared: ResultHint | None, form: ReplyForm
     ) -> tuple[Encoded, dict[str, object]]:
         """Like `ReplyForm.encode`, for an extended reply (`host_object.capnp`)."""
         converted, fields = form.seal(form.convert(value, declared))
