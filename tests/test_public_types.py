@@ -48,7 +48,7 @@ class Counter:
 async def actors(node: wetware.Node, client: wetware.ClusterClient, any_actor: wetware.Actor) -> None:
     assert_type(wetware.process_of(await node.actor(Counter, 1)), wetware.Process)
     assert_type(wetware.process_of(await client.actor(Counter, 1, 2)), wetware.RemoteProcess)
-    await node.actor(partial(Counter, step=2), 1, link=any_actor)
+    await client.actor(partial(Counter, step=2), 1, link=any_actor)
     await client.actor(Counter, "one")  # type: ignore[arg-type]
     await client.actor(Counter)  # type: ignore[arg-type]
     await client.actor(Counter, 1, nod="anna")  # type: ignore[call-arg]
