@@ -91,6 +91,7 @@ async def test_session_that_removes_each_input_by_one_name_does_not_fill_up(node
     ("change", "kept"),
     [
         ("os.remove('a'); start('/a')", "/a"),
+        ("held = open('a'); os.remove('/a')", "a"),
         ("os.rename('a', 'b'); os.remove('/a')", "b"),
         ("os.rename('/app', '/b'); os.remove('/a')", "/b/a"),
         ("os.rename('/a', 'a')", "a"),

@@ -8,8 +8,8 @@ Invariants:
 3. Files leave some of a sandbox's memory free, or `rm` could not start once they have filled it.
 4. An input and its copy in the working directory are two nodes with one name each. They share their content,
    its charge, their mode and their times. `separate` ends that before either changes.
-5. If one of them is removed while both are spare, the other is a leftover until it is opened. The program
-   probably meant to free the space, so leftovers are removed when space is needed.
+5. If one of them is removed while both are spare, and the other is not open, that is a leftover until it is
+   opened. The program probably meant to free the space, so leftovers are removed when space is needed.
 """
 
 from __future__ import annotations
@@ -271,7 +271,7 @@ class TreeStorage:
     def _prepare_unlink(self, node: Node) -> None:
         """End the sharing of a file that is about to lose its name. Raises `FileError`."""
         twin = self._twin_of(node)
-        folder = self._input_folders[twin] if twin is not None and twin.is_spare else None
+        folder = self._input_folders[twin] if twin is not None and twin.is_spare and not twin.users else None
         if node.users:
             self.separate(node, may_remove_twin=True)
         else:
