@@ -325,3 +325,19 @@ def test_paths_of_open_files_follow_renames(tree):
     files = [opened(tree, path) for path in ("a/b", "tmp/c/d", "dev/null")]
     tree.rename(3, "tmp/c", 3, "tmp/e/g")
     assert list(tree.paths_of(*files)) == ["a/b", "tmp/e/g/d", "dev/null"]
+
+
+@pytest.mark.parametrize("free_bytes", [0, 300])
+def test_refused_rename_over_an_input_changes_nothing(tree, memory, free_bytes):
+    name = "x" * 250
+    add_initial_file(tree, "a", b"1" * 400)
+    add_initial_file(tree, "b", b"2")
+    tree.add_input_copy("a", "copy")
+    tree.rename(3, "copy", 3, name)
+    if free_bytes:  # the name fits, but not the content that the descriptor would keep
+        opened(tree, name)
+    held = memory.held
+    memory.room = held + free_bytes
+    with pytest.raises(FileError):
+        tree.rename(3, "b", 3, name)
+    assert (tree.stat_at(3, 0, name).size, memory.held) == (400, held)

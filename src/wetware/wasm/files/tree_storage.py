@@ -329,12 +329,15 @@ class TreeStorage:
             self.keep(node)
         elif node in self._input_folders:  # a hard link
             self.separate(node)
-        if (replaced := folder.content.get(name)) in self._input_folders:
-            self._prepare_unlink(replaced)  # first, because it may fail
         # Charging only the difference lets a process rename files when its memory is full.
-        self._grow(_entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0))
+        growth = _entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0)
+        self._grow(growth)
         if name in folder.content:
-            self.unlink(folder, name)
+            try:
+                self.unlink(folder, name)
+            except FileError:  # an open input does not fit twice
+                self.charge(-growth)
+                raise
         if node in self._input_folders:
             self._input_folders[node] = folder
         if moved:
