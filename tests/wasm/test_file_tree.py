@@ -341,3 +341,12 @@ def test_refused_rename_over_an_input_changes_nothing(tree, memory, free_bytes):
     with pytest.raises(FileError):
         tree.rename(3, "b", 3, name)
     assert (tree.stat_at(3, 0, name).size, memory.held) == (400, held)
+
+
+def test_copies_that_come_and_go_do_not_grow_the_journal(tree):
+    add_initial_file(tree, "a", b"1")
+    tree.saved_files()
+    for _ in range(100):
+        tree.add_input_copy("a", "app/a")
+        tree.create_or_remove("path_unlink_file", 3, "app/a")
+    assert len([*tree.take_changes()]) < 20

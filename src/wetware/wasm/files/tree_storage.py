@@ -171,9 +171,9 @@ class TreeStorage:
         if copy.inode == original.inode + 1:
             return
         if self.journal is not None:
-            self.journal.drop(copy)
-            self.journal.drop(original)
-            self.journal.add(original)
+            for node in copy, original:
+                self.journal.drop(node)
+                self.journal.add(node)
             self.journal.relink(folder, original.name)
         original.inode = self.inodes + 1
         copy.inode = self.inodes = self.inodes + 2
