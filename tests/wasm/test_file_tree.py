@@ -350,3 +350,13 @@ def test_copies_that_come_and_go_do_not_grow_the_journal(tree):
         tree.add_input_copy("a", "app/a")
         tree.create_or_remove("path_unlink_file", 3, "app/a")
     assert len([*tree.take_changes()]) < 20
+
+
+@pytest.mark.parametrize(("original", "copy"), [("cache/a", "a"), ("a", "cache/a")])
+def test_input_is_saved_as_an_ordinary_file_if_its_twin_is_in_a_cache(tree, original, copy):
+    tree.mount("cache", tree.new_folder(StorageSpace(is_cache=True)))
+    add_initial_file(tree, original, b"1")
+    tree.add_input_copy(original, copy)
+    assert [(each.name, each.mode, each.chunks) for each in tree.saved_files().walk()] == [
+        ("a", 0o100644, (b"1",))
+    ]

@@ -249,10 +249,10 @@ class FileTree(TreeLocks):
                 or copy.names > 1
                 or original.mode & MARK_MASK
                 or copy.mode != original.mode
-            ):
-                storage.replace_contents(
-                    {copy: copy_of(original.content)}
-                )  # a save could not tell them apart
+                or original.space.is_cache
+                or copy.space.is_cache
+            ):  # a save could not describe them as a pair
+                storage.replace_contents({copy: copy_of(original.content)})
             else:
                 storage.resize(copy, 0)
                 folders = above[-1], self._make_parents(path)[0][-1]
