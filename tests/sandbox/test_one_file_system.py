@@ -14,7 +14,7 @@ from wetware import AsyncSandbox, Dir, LocalError
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.wasm.common import abi
 from wetware.wasm.files import file_store
-from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES
+from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.files.mounts import Mounts
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.wasi2 import descriptors
@@ -214,6 +214,21 @@ async def test_input_is_found_through_a_granted_link_and_refused_below_a_file(no
         assert await value_of(python, f"text({path!r})", files={path: "1"}) == "1"
         with pytest.raises(LocalError, match="a granted directory has other content"):
             await python.run("", files={"/work/project/file/a": ""})
+
+
+async def test_read_only_input_keeps_its_content_if_the_host_refuses_to_truncate_it(
+    node, project, dirs, monkeypatch
+):
+    open_file = file_store.FileStore.open
+
+    def without_privileges(store, directory, lookup, path, flags, *, read, write):
+        if write and (project / path).exists():
+            raise FileError(abi.EACCES)
+        return open_file(store, directory, lookup, path, flags, read=read, write=write)
+
+    monkeypatch.setattr(file_store.FileStore, "open", without_privileges)
+    source = "os.chdir('/work/project'); os.chmod('a', 0o444); [error_of(open, 'a', 'w'), text('a')]"
+    assert await value_of(node, source, dirs=dirs, files={"/work/project/a": "1"}) == ["EACCES", "1"]
 
 
 async def test_rename_replaces_a_data_file_on_the_host(node, project, dirs):

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import contextlib
 import posixpath
+import stat
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final
 
@@ -57,6 +58,7 @@ def place_for_file(mounts: Mounts, place: Place, *, truncates: bool) -> Place:
     node = place.node
     if node is None:
         return place_for_new_name(mounts, place)
+    truncates = truncates and bool(node.mode & stat.S_IWUSR)  # otherwise the host may refuse the open
     # Without `truncates`, the descriptors that are open expect to see the changes.
     if node.kind != abi.FILETYPE_REGULAR or (not truncates and (node.users or node.data_only)):
         return place
