@@ -10,7 +10,7 @@ from wetware.errors import LocalError
 from wetware.wasm.files.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.files.saved_files import SavedFiles
+from wetware.wasm.files.saved_files import ROOT, TMP, UNLINKED, SavedFiles, SavedNode
 from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.python.session_format import concatenate_file_contents
 
@@ -360,3 +360,16 @@ def test_input_is_saved_as_an_ordinary_file_if_its_twin_is_in_a_cache(tree, orig
     assert [(each.name, each.mode, each.chunks) for each in tree.saved_files().walk()] == [
         ("a", 0o100644, (b"1",))
     ]
+
+
+@pytest.mark.parametrize("unlinked", [{"a": 11}, {"b": 10}])
+def test_save_whose_unlinked_file_collides_with_an_input_is_refused(tree, unlinked):
+    nodes = {
+        ROOT: SavedNode(0o40755, 0, (), {"a": 10}),
+        TMP: SavedNode(0o40755, 0, (), {"a": 10}),
+        UNLINKED: SavedNode(0o40755, 0, (), unlinked),
+        10: SavedNode(0o107644, 0, (b"1",), {}),
+        11: SavedNode(0o100644, 0, (b"2",), {}),
+    }
+    with pytest.raises(FileError, match="invalid"):
+        tree.restore(SavedFiles(nodes))

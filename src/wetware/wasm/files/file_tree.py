@@ -365,6 +365,7 @@ class FileTree(TreeLocks):
         nodes, times = {number: top for top, number in tops.items()}, {}
         depths = {ROOT: 0, TMP: 1, UNLINKED: 1}
         inputs: dict[int, list[_RestoredInput]] = {}
+        marked: set[Node] = set()
         for entry in saved.walk() if entries is None else entries:
             folder = nodes.get(TMP if entry.folder == UNLINKED else entry.folder)
             if folder is None:
@@ -375,6 +376,8 @@ class FileTree(TreeLocks):
                 continue
             depth = depths[entry.inode] = depths.get(entry.folder, 0) + 1
             mark = entry.mode & MARK_MASK if stat.S_ISREG(entry.mode) else 0
+            if entry.folder == UNLINKED and (mounted in marked or entry.inode in inputs):
+                raise FileError(abi.EINVAL)  # a forged save: an input would lose its name, or get another
             if len(inputs.get(entry.inode, ())) == 2:  # an earlier release has added a hard link
                 node = self._restore_entry(folder, entry, nodes[entry.inode])
             elif mark in (SHARED_BITS, SPARE_BITS):  # each name gets its own node, and the first the content
@@ -382,6 +385,7 @@ class FileTree(TreeLocks):
                 node = self._restore_entry(folder, entry._replace(mode=entry.mode & ~MARK_MASK), None)
                 names.append(_RestoredInput(depth, node, folder, mark == SPARE_BITS))
                 nodes.setdefault(entry.inode, node)
+                marked.add(node)
             else:
                 node = nodes[entry.inode] = self._restore_entry(folder, entry, nodes.get(entry.inode))
             times[node] = entry.modified
