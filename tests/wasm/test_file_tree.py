@@ -10,7 +10,7 @@ from wetware.errors import LocalError
 from wetware.wasm.files.file_nodes import DEVICES, PROGRAM_FILES_SPACE, SavedFile, StorageSpace, folder_of
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
-from wetware.wasm.files.saved_files import SavedFiles
+from wetware.wasm.files.saved_files import ROOT, TMP, UNLINKED, SavedFiles, SavedNode
 from wetware.wasm.files.tree_paths import MAX_DEPTH
 from wetware.wasm.python.session_format import concatenate_file_contents
 
@@ -325,3 +325,51 @@ def test_paths_of_open_files_follow_renames(tree):
     files = [opened(tree, path) for path in ("a/b", "tmp/c/d", "dev/null")]
     tree.rename(3, "tmp/c", 3, "tmp/e/g")
     assert list(tree.paths_of(*files)) == ["a/b", "tmp/e/g/d", "dev/null"]
+
+
+@pytest.mark.parametrize("free_bytes", [0, 300])
+def test_refused_rename_over_an_input_changes_nothing(tree, memory, free_bytes):
+    name = "x" * 250
+    add_initial_file(tree, "a", b"1" * 400)
+    add_initial_file(tree, "b", b"2")
+    tree.add_input_copy("a", "copy")
+    tree.rename(3, "copy", 3, name)
+    if free_bytes:  # the name fits, but not the content that the descriptor would keep
+        opened(tree, name)
+    held = memory.held
+    memory.room = held + free_bytes
+    with pytest.raises(FileError):
+        tree.rename(3, "b", 3, name)
+    assert (tree.stat_at(3, 0, name).size, memory.held) == (400, held)
+
+
+def test_copies_that_come_and_go_do_not_grow_the_journal(tree):
+    add_initial_file(tree, "a", b"1")
+    tree.saved_files()
+    for _ in range(100):
+        tree.add_input_copy("a", "app/a")
+        tree.create_or_remove("path_unlink_file", 3, "app/a")
+    assert len([*tree.take_changes()]) < 20
+
+
+@pytest.mark.parametrize(("original", "copy"), [("cache/a", "a"), ("a", "cache/a")])
+def test_input_is_saved_as_an_ordinary_file_if_its_twin_is_in_a_cache(tree, original, copy):
+    tree.mount("cache", tree.new_folder(StorageSpace(is_cache=True)))
+    add_initial_file(tree, original, b"1")
+    tree.add_input_copy(original, copy)
+    assert [(each.name, each.mode, each.chunks) for each in tree.saved_files().walk()] == [
+        ("a", 0o100644, (b"1",))
+    ]
+
+
+@pytest.mark.parametrize("unlinked", [{"a": 11}, {"b": 10}])
+def test_save_whose_unlinked_file_collides_with_an_input_is_refused(tree, unlinked):
+    nodes = {
+        ROOT: SavedNode(0o40755, 0, (), {"a": 10}),
+        TMP: SavedNode(0o40755, 0, (), {"a": 10}),
+        UNLINKED: SavedNode(0o40755, 0, (), unlinked),
+        10: SavedNode(0o107644, 0, (b"1",), {}),
+        11: SavedNode(0o100644, 0, (b"2",), {}),
+    }
+    with pytest.raises(FileError, match="invalid"):
+        tree.restore(SavedFiles(nodes))

@@ -8,8 +8,8 @@ Invariants:
 3. Files leave some of a sandbox's memory free, or `rm` could not start once they have filled it.
 4. An input and its copy in the working directory are two nodes with one name each. They share their content,
    its charge, their mode and their times. `separate` ends that before either changes.
-5. If one of them is removed while both are spare, the other is a leftover until it is opened. The program
-   probably meant to free the space, so leftovers are removed when space is needed.
+5. If one of them is removed while both are spare, and the other is not open, that is a leftover until it is
+   opened. The program probably meant to free the space, so leftovers are removed when space is needed.
 """
 
 from __future__ import annotations
@@ -171,9 +171,9 @@ class TreeStorage:
         if copy.inode == original.inode + 1:
             return
         if self.journal is not None:
-            self.journal.drop(copy)
-            self.journal.drop(original)
-            self.journal.add(original)
+            for node in copy, original:
+                self.journal.drop(node)
+                self.journal.add(node)
             self.journal.relink(folder, original.name)
         original.inode = self.inodes + 1
         copy.inode = self.inodes = self.inodes + 2
@@ -271,7 +271,7 @@ class TreeStorage:
     def _prepare_unlink(self, node: Node) -> None:
         """End the sharing of a file that is about to lose its name. Raises `FileError`."""
         twin = self._twin_of(node)
-        folder = self._input_folders[twin] if twin is not None and twin.is_spare else None
+        folder = self._input_folders[twin] if twin is not None and twin.is_spare and not twin.users else None
         if node.users:
             self.separate(node, may_remove_twin=True)
         else:
@@ -329,12 +329,15 @@ class TreeStorage:
             self.keep(node)
         elif node in self._input_folders:  # a hard link
             self.separate(node)
-        if (replaced := folder.content.get(name)) in self._input_folders:
-            self._prepare_unlink(replaced)  # first, because it may fail
         # Charging only the difference lets a process rename files when its memory is full.
-        self._grow(_entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0))
+        growth = _entry_bytes(name, node) - (_entry_bytes(moved[1], node) if moved else 0)
+        self._grow(growth)
         if name in folder.content:
-            self.unlink(folder, name)
+            try:
+                self.unlink(folder, name)
+            except FileError:  # an open input does not fit twice
+                self.charge(-growth)
+                raise
         if node in self._input_folders:
             self._input_folders[node] = folder
         if moved:
