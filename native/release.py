@@ -22,7 +22,7 @@ from pathlib import Path
 
 from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure, say, sha256_of
-from release_engine import MACHINES, place_pinned_library
+from release_engine import MACHINES, check_pins, check_wheel, place_pinned_library
 from release_projects import projects_to_publish
 
 from wetware import __version__
@@ -53,6 +53,7 @@ class Release:
     base: str
     tag: str
     builder: str = "podman"
+    is_for_tag: bool = False
 
     def files(self) -> list[Path]:
         """Return the files to publish, without the checksums."""
@@ -79,14 +80,15 @@ def call(*command: str | Path, cwd: Path = ROOT, **variables: str) -> None:
 
 
 def check(release: Release) -> None:
-    """Check that the tag names this version."""
+    """Check that the tag names this version, and that the pinned engines are patched."""
     if release.tag != TAG:
         raise BuildError(f"the tag is {release.tag}, but wetware.__version__ is {__version__}")
+    check_pins()
 
 
-def engine(_release: Release) -> None:
+def engine(release: Release) -> None:
     """Put the pinned wasmtime library into the checkout, so that tests and the extras' builds use it."""
-    place_pinned_library(ROOT)
+    place_pinned_library(ROOT, is_for_tag=release.is_for_tag)
 
 
 def prebuilt_module(release: Release) -> str:
@@ -117,12 +119,14 @@ def _own_wheel() -> str:
 
 def wheel(release: Release) -> None:
     """Build the wheel for this Python, with compiled modules and an optimised interpreter."""
+    if release.is_for_tag:
+        check_pins()  # before the slow steps
     call("wasm-opt", "--version")
     archive = release.only(f"wetware-{__version__}.tar.gz", "source")
     with tempfile.TemporaryDirectory() as scratch:
         call("tar", "xzf", archive, cwd=Path(scratch))
         project = Path(scratch, f"wetware-{__version__}")
-        place_pinned_library(project)
+        place_pinned_library(project, is_for_tag=release.is_for_tag)
         options = "--no-deps", "--wheel-dir", scratch
         call(
             sys.executable,
@@ -181,7 +185,9 @@ def _build_image(release: Release, name: str, file: str, context: Path) -> None:
 
 def image(release: Release) -> None:
     """Build the image of the whole sandbox from the wheels."""
-    release.only(_own_wheel(), "wheel")
+    built = release.only(_own_wheel(), "wheel")
+    if release.is_for_tag:
+        check_wheel(built)
     _build_image(release, "wetware-sandbox", "Containerfile.sandbox", release.folder)
 
 
@@ -191,8 +197,15 @@ def node_image(release: Release) -> None:
     _build_image(release, "wetware", "Containerfile", ROOT)
 
 
+def _check_engines(release: Release) -> None:
+    check_pins()
+    for path in release.folder.glob(f"wetware-{__version__}-*.whl"):
+        check_wheel(path)
+
+
 def push(release: Release) -> None:
     """Upload this architecture's images, unless the release exists: they would differ from its files."""
+    _check_engines(release)
     view = "gh", "release", "view", "--repo", release.repository, TAG
     if shutil.which("gh") and not subprocess.run(view, capture_output=True, check=False).returncode:
         raise BuildError(f"{TAG} is already published: raise the version")
@@ -204,6 +217,7 @@ def push(release: Release) -> None:
 def publish(release: Release) -> None:
     """Join the pushed images, create the repository's release, and put the site on the branch `gh-pages`."""
     projects_to_publish(release.folder, (ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    _check_engines(release)
     pages = release.only(f"wetware-docs-{__version__}.zip", "site")
     checksums(release)
     for name in map(release.published_image, IMAGES):
@@ -240,7 +254,8 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--base", default=base, help="the base image; default: %(default)s")
     builder = next(filter(shutil.which, ("podman", "docker")), "buildah")
     parser.add_argument("--builder", default=builder, help="builds the images; default: %(default)s")
-    parser.add_argument("--tag", default=TAG, help="the tag to check")
+    tag = os.environ.get("GITHUB_REF_NAME") if os.environ.get("GITHUB_REF_TYPE") == "tag" else None
+    parser.add_argument("--tag", default=tag, help="the tag of this release; default: the workflow's, if any")
     given = parser.parse_args(arguments)
     if unknown := [name for name in given.steps if name not in STEPS]:
         parser.error(f"unknown step {unknown[0]}: choose from {', '.join(STEPS)}")
@@ -250,9 +265,13 @@ def main(arguments: list[str]) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     published = f"https://github.com/{given.repository}/releases/download/{TAG}"
     address = given.address or (published if given.repository else folder.as_uri())
+    is_for_tag = given.tag is not None or not {"check", "push", "publish"}.isdisjoint(given.steps)
+    release = Release(
+        folder, given.repository, address, given.base, given.tag or TAG, given.builder, is_for_tag
+    )
     for name in given.steps or DEFAULT_STEPS:
         say(f"release step: {name}")
-        STEPS[name](Release(folder, given.repository, address, given.base, given.tag, given.builder))
+        STEPS[name](release)
 
 
 if __name__ == "__main__":

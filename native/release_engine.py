@@ -10,6 +10,7 @@ import subprocess
 import tarfile
 import tempfile
 import tomllib
+import zipfile
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -17,7 +18,13 @@ from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure, say, sha256_of
 
 from wetware.errors import LocalError
-from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, current_library, inspect_library
+from wetware.wasm.system.engine_library import (
+    LIBRARY_VARIABLE,
+    MIN_PATCHED_VERSION,
+    EngineLibrary,
+    current_library,
+    inspect_library,
+)
 
 PINS = NATIVE / "wasmtime.toml"
 MACHINES = ("x86_64", "aarch64")
@@ -25,23 +32,66 @@ UPSTREAM = "https://github.com/bytecodealliance/wasmtime"
 TIMEOUT_SECONDS = 120
 
 
-def place_pinned_library(project: Path) -> None:
+def place_pinned_library(project: Path, *, is_for_tag: bool = False) -> None:
     """Put this architecture's pinned library, and no other, into a copy of the project."""
     if os.environ.get(LIBRARY_VARIABLE):  # the release's machine code would be for a library that it lacks
         raise BuildError(f"a release takes its library from {PINS}: unset {LIBRARY_VARIABLE}")
-    pins = tomllib.loads(PINS.read_text(encoding="utf-8"))
-    for machine, pin in pins.items():
-        if machine not in MACHINES or set(pin) != {"url", "sha256"}:
-            raise BuildError(f"{PINS}: invalid entry {machine}: give url and sha256 for one of {MACHINES}")
-    folder = project / "src" / "wetware" / "wasm" / "packaged_engine"
-    if folder.exists():
-        shutil.rmtree(folder)
-    if pin := pins.get(platform.machine()):
-        with tempfile.TemporaryDirectory() as scratch:
-            library = inspect_library(_download_library(pin["url"], pin["sha256"], Path(scratch)))
+    with tempfile.TemporaryDirectory() as scratch:
+        library = _pinned_library(platform.machine(), Path(scratch))
+        _check_patched(library, platform.machine(), "the pinned engine", is_for_tag=is_for_tag)
+        folder = project / "src" / "wetware" / "wasm" / "packaged_engine"
+        if folder.exists():
+            shutil.rmtree(folder)
+        if library is not None:
             folder.mkdir(parents=True)
             shutil.copy(library.path, folder / f"{library.identity}.so")
-        say(f"the engine is wasmtime {library.version}, with the SHA-256 {library.sha256}")
+            say(f"the engine is wasmtime {library.version}, with the SHA-256 {library.sha256}")
+
+
+def check_pins() -> None:
+    """Raise `BuildError` unless each architecture has a pinned library with all known patches."""
+    for machine in MACHINES:
+        with tempfile.TemporaryDirectory() as scratch:
+            library = _pinned_library(machine, Path(scratch))
+            _check_patched(library, machine, "the pinned engine", is_for_tag=True)
+
+
+def check_wheel(path: Path) -> None:
+    """Raise `BuildError` unless a wheel of wetware has a patched library. A rehearsal may have built it."""
+    with zipfile.ZipFile(path) as wheel, tempfile.TemporaryDirectory() as scratch:
+        names = [name for name in wheel.namelist() if re.search(r"/packaged_engine/.+\.so$", name)]
+        library = inspect_library(Path(wheel.extract(names[0], scratch))) if names else None
+    machine = next((each for each in MACHINES if each in path.name), platform.machine())
+    _check_patched(library, machine, f"the engine of {path.name}", is_for_tag=True)
+
+
+def _pinned_library(machine: str, scratch: Path) -> EngineLibrary | None:
+    pins = tomllib.loads(PINS.read_text(encoding="utf-8"))
+    for name, pin in pins.items():
+        if name not in MACHINES or set(pin) != {"url", "sha256"}:
+            raise BuildError(f"{PINS}: invalid entry {name}: give url and sha256 for one of {MACHINES}")
+    if (pin := pins.get(machine)) is None:
+        return None
+    return inspect_library(_download_library(pin["url"], pin["sha256"], scratch))
+
+
+def _check_patched(library: EngineLibrary | None, machine: str, subject: str, *, is_for_tag: bool) -> None:
+    """Refuse an engine that lacks a known patch, or only warn of it in a rehearsal.
+
+    Without a library of its own, a wheel would use that of any version of the Python package.
+    """
+    if library is not None and library.is_patched:
+        return
+    found = "missing" if library is None else f"wasmtime {library.version}"
+    release = f"v{MIN_PATCHED_VERSION}"
+    problem = (
+        f"{subject} for {machine} is {found}, but a release needs wasmtime {MIN_PATCHED_VERSION} or a later "
+        f'patch: in {PINS}, add the table [{machine}] with url = "{UPSTREAM}/releases/download/{release}/'
+        f"wasmtime-{release}-{machine}-linux-c-api.tar.xz\" and that archive's sha256, and build again"
+    )
+    if is_for_tag:
+        raise BuildError(problem)
+    say(f"warning: {problem}")
 
 
 def _download_library(url: str, sha256: str, folder: Path) -> Path:

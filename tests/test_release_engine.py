@@ -3,11 +3,14 @@
 import platform
 import subprocess
 import tarfile
+import zipfile
 
 import pytest
+import release
 import release_engine
 from builder.system import BuildError, sha256_of
 
+from wetware import __version__
 from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, PACKAGED_ENGINE_DIRECTORY, inspect_library
 from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
 
@@ -49,6 +52,38 @@ def test_wrong_pin_is_refused(library, tmp_path, wrong, problem):
     with pytest.raises(BuildError, match=problem):
         release_engine.place_pinned_library(tmp_path)
     assert not (tmp_path / "src").exists()
+
+
+@pytest.mark.parametrize("step", ["check", "engine", "wheel", "node-image", "push"])
+@pytest.mark.parametrize("is_pinned", [False, True])
+def test_steps_for_a_tag_refuse_an_unpatched_engine(library, tmp_path, monkeypatch, step, is_pinned):
+    monkeypatch.setattr(release, "ROOT", tmp_path)
+    monkeypatch.setenv("GITHUB_REF_TYPE", "tag")
+    monkeypatch.setenv("GITHUB_REF_NAME", release.TAG)
+    library.write_text(library.read_text().replace(".0.2", ".0.1"))
+    release_engine.PINS.write_text("")
+    if is_pinned:
+        pin(library)
+    with pytest.raises(BuildError, match=r"needs wasmtime 51\.0\.2.*pins\.toml.*c-api\.tar\.xz.*sha256"):
+        release.main([step, "--repository=Us/wetware", f"--folder={tmp_path}"])
+    assert not (tmp_path / "src").exists()
+
+
+def test_rehearsal_can_use_any_library_but_its_wheel_is_not_published(library, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(release, "ROOT", tmp_path)
+    monkeypatch.delenv("GITHUB_REF_TYPE", raising=False)
+    (old := tmp_path / "old.so").write_text(library.read_text().replace(".0.2", ".0.1"))
+    pin(old)
+    release.main(["engine", f"--folder={tmp_path}"])
+    assert "warning: the pinned engine" in "".join(capsys.readouterr())
+    entry = f'url = "{library.as_uri()}"\nsha256 = "{sha256_of(library)}"'
+    release_engine.PINS.write_text("".join(f"[{each}]\n{entry}\n" for each in release_engine.MACHINES))
+    release.main(["check", f"--folder={tmp_path}"])
+    path = tmp_path / f"wetware-{__version__}-cp311-cp311-linux_aarch64.whl"
+    with zipfile.ZipFile(path, "w") as wheel:
+        wheel.write(old, f"wetware/wasm/packaged_engine/{SERIES}.0.2-00.so")
+    with pytest.raises(BuildError, match=f"{path.name} for aarch64 is wasmtime {SERIES}.0.1"):
+        release.main(["push", "--repository=Us/wetware", f"--folder={tmp_path}"])
 
 
 @pytest.mark.slow

@@ -27,7 +27,8 @@ def test_working_machine_is_reported_as_healthy(ww, here):
     assert [check["what"] for check in told["checks"]] == list(CHECKS)
     assert [check for check in told["checks"] if check["state"] == "wrong"] == []
     assert (done.returncode, told["healthy"]) == (0, True)
-    assert {"engine", "cache", "network"} <= {c["what"] for c in told["checks"] if c["state"] == "ok"}
+    assert {"cache", "network"} <= {c["what"] for c in told["checks"] if c["state"] == "ok"}
+    assert any(c["what"] == "engine" and "runs programs" in c["found"] for c in told["checks"])
 
 
 @pytest.mark.slow

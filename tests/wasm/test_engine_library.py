@@ -183,9 +183,10 @@ for _ in range(2):
 @pytest.mark.slow
 def test_doctor_shows_the_library_or_why_it_cannot_be_loaded(patched):
     script = "from wetware.cli.checks import run_check; it = run_check('engine'); print(it.state, it.found)"
+    script = f"import {engine_library.__name__} as it; it.END_OF_SUPPORT = '9999-12-31'; {script}"
     content = patched.read_bytes()
-    shown = f"ok wasmtime {PATCH} runs programs ({patched}, SHA-256 {hashlib.sha256(content).hexdigest()})\n"
-    assert python("-c", script).stdout == shown
+    shown = f"ok wasmtime {PATCH} runs programs ({patched}, SHA-256 {hashlib.sha256(content).hexdigest()})"
+    assert python("-c", script).stdout == f"{shown}; its series gets security fixes until 9999-12-31\n"
     for damaged, problem in (
         (stub(PATCH), "this system cannot load it"),
         (content.replace(b"wasm_config_new", b"wasm_config_old"), "it lacks the function wasm_config_new"),
@@ -197,6 +198,8 @@ def test_doctor_shows_the_library_or_why_it_cannot_be_loaded(patched):
 @pytest.mark.slow
 @pytest.mark.parametrize("source", ["_packaged_library", "_python_packages_library"])
 def test_doctor_reports_a_newer_library_that_is_not_used(tmp_path, monkeypatch, source):
+    monkeypatch.setattr(engine_library, "END_OF_SUPPORT", "9999-12-31")
+    monkeypatch.setattr(engine_library, "MIN_PATCHED_VERSION", f"{SERIES}.0.0")
     other = tmp_path / "other.so"
     monkeypatch.setattr(engine_library, source, lambda: EngineLibrary(str(other), f"{SERIES}.99.0", "", ""))
     other.write_bytes(stub(f"{SERIES}.0.0"))  # the content decides, not the package's version
@@ -204,3 +207,14 @@ def test_doctor_reports_a_newer_library_that_is_not_used(tmp_path, monkeypatch, 
     other.write_bytes(stub(f"{SERIES}.99.0"))
     finding = run_check("engine")
     assert (finding.state, finding.todo) == ("missing", f"set {LIBRARY_VARIABLE}={other}")
+
+
+def test_doctor_advises_on_an_unpatched_engine_and_on_the_end_of_support(monkeypatch):
+    monkeypatch.setattr(engine_library, "MIN_PATCHED_VERSION", f"{SERIES}.98.10")
+    monkeypatch.setattr(engine_library, "END_OF_SUPPORT", "2000-01-01")
+    finding = run_check("engine")
+    assert finding.state == "missing"  # so the exit code is 0
+    assert f"lacks the security fixes of {SERIES}.98.10" in finding.found
+    assert "no security fixes since 2000-01-01" in finding.found
+    for step in f"download wasmtime-v{SERIES}.98.10-", f"set {LIBRARY_VARIABLE}", "upgrade wetware":
+        assert step in finding.todo

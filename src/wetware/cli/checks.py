@@ -11,6 +11,7 @@ Conventions:
 from __future__ import annotations
 
 import ctypes
+import os
 import shutil
 import socket
 import sys
@@ -29,6 +30,8 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.wasm.system.engine_library import EngineLibrary
+
 __all__ = ["CHECKS", "Finding", "Outcome", "State", "run_check"]
 
 State = Literal["ok", "missing", "wrong"]
@@ -36,6 +39,7 @@ Outcome = tuple[State, str, str]
 """The state, description and remedy of a finding."""
 
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
+_ENGINE_RELEASES: Final = "https://github.com/bytecodealliance/wasmtime/releases"
 MIN_FREE_BYTES: Final = 1 << 30
 MIN_OPEN_FILES: Final = 1024
 MIN_PROCESSES: Final = 1000
@@ -114,14 +118,10 @@ def _check_compiled_modules() -> Outcome:
 
 def _check_engine() -> Outcome:
     import asyncio
+    import datetime as dt
 
     from wetware import Node
-    from wetware.wasm.system.engine_library import (
-        LIBRARY_VARIABLE,
-        current_library,
-        inspect_library,
-        newer_installed_library,
-    )
+    from wetware.wasm.system.engine_library import current_library, inspect_library
     from wetware.wasm.system.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
 
     async def run() -> int:
@@ -136,10 +136,38 @@ def _check_engine() -> Outcome:
     library = inspect_library(Path(current_library().path))
     if current_library().sha256 not in {"", library.sha256}:
         return "wrong", f"{library.path} does not have the hash in its name", "reinstall wetware"
+    return _judge_engine(library, dt.datetime.now(dt.UTC).date().isoformat())
+
+
+def _judge_engine(library: EngineLibrary, today: str) -> Outcome:
+    """Give advice on an engine that works. It is never "wrong", on which `ww doctor` would exit with 1."""
+    from wetware.wasm.system.engine_library import (
+        END_OF_SUPPORT,
+        LIBRARY_VARIABLE,
+        MIN_PATCHED_VERSION,
+        newer_installed_library,
+    )
+
     found = f"wasmtime {library.version} runs programs ({library.path}, SHA-256 {library.sha256})"
-    if newer := newer_installed_library(library):
-        return "missing", f"{found}, but {newer.version} is installed", f"set {LIBRARY_VARIABLE}={newer.path}"
-    return "ok", found, ""
+    problems = []
+    remedies = []
+    newer = newer_installed_library(library)
+    if newer is not None and (newer.is_patched or library.is_patched):
+        problems.append(f"{newer.version} is installed")
+        remedies.append(f"set {LIBRARY_VARIABLE}={newer.path}")
+    elif not library.is_patched:
+        archive = f"wasmtime-v{MIN_PATCHED_VERSION}-{os.uname().machine}-linux-c-api.tar.xz"
+        problems.append(f"it lacks the security fixes of {MIN_PATCHED_VERSION}")
+        remedies.append(
+            f"download {archive} or a later patch from {_ENGINE_RELEASES}, unpack it, set "
+            f"{LIBRARY_VARIABLE} to the absolute path of its lib/libwasmtime.so, and restart the node"
+        )
+    if today > END_OF_SUPPORT:
+        problems.append(f"its series has had no security fixes since {END_OF_SUPPORT}")
+        remedies.append('upgrade wetware, and until then run untrusted code with isolation="process"')
+    if problems:
+        return "missing", f"{found}, but {', and '.join(problems)}", "; ".join(remedies)
+    return "ok", f"{found}; its series gets security fixes until {END_OF_SUPPORT}", ""
 
 
 def _check_isolation() -> Outcome:

@@ -26,6 +26,10 @@ from wetware.errors import BrokenError, LocalError
 from wetware.systems import unsupported_system_error
 
 SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 51
+MIN_PATCHED_VERSION: Final = "51.0.2"
+"""The lowest version with all security fixes that were known at this release of wetware."""
+END_OF_SUPPORT: Final = "2027-01-20"
+"""The last day on which this series gets fixes. wasmtime supports a series for two months."""
 LIBRARY_VARIABLE: Final = "WW_WASMTIME_LIBRARY"
 PACKAGED_ENGINE_DIRECTORY: Final = Path(__file__).parents[1] / "packaged_engine"
 """The folder in which a release can have a library, named `VERSION-SHA256.so`."""
@@ -53,6 +57,11 @@ class EngineLibrary(NamedTuple):
     def identity(self) -> str:
         """The name that distinguishes this library's machine code from that of others."""
         return f"{self.version}-{self.sha256}" if self.sha256 else self.version
+
+    @property
+    def is_patched(self) -> bool:
+        """Whether it is at least `MIN_PATCHED_VERSION`."""
+        return _numbers(self.version) >= _numbers(MIN_PATCHED_VERSION)
 
     @property
     def code_suffix(self) -> str:
@@ -115,7 +124,7 @@ def newer_installed_library(used: EngineLibrary) -> EngineLibrary | None:
         with contextlib.suppress(LocalError):
             if (found := find()) and found.path != used.path:
                 libraries.append(inspect_library(Path(found.path)))
-    newest = max(libraries, key=lambda each: [*map(int, each.version.split("."))])
+    newest = max(libraries, key=lambda each: _numbers(each.version))
     return None if newest is used else newest
 
 
@@ -162,6 +171,10 @@ def _python_packages_library() -> EngineLibrary:
                 )
             return EngineLibrary(str(path), match[1], "", _stamp(path))
     raise LocalError("the installed wasmtime package has no version metadata; reinstall it from its wheel")
+
+
+def _numbers(version: str) -> list[int]:
+    return [*map(int, version.split("."))]
 
 
 def _is_supported(version: str) -> bool:
