@@ -142,7 +142,7 @@ async def echo():
         raw, _ = await loop.create_connection(asyncio.BufferedProtocol, "127.0.0.1", int(port))
         expected = PeerId.parse(peer.decode())
         transport = TlsTransport(raw, Tls(key).context(expected, server=False), server=False)
-        await transport.handshake()
+        await transport.handshake(lambda step, _: asyncio.to_thread(step), 1 << 16)
         transport.set_protocol(heard := DataSignal())
 
         async def ask(_):

@@ -33,7 +33,7 @@ async def main():
     server = await asyncio.get_running_loop().create_server(Accepted, "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], key.peer, flush=True)
     transport = TlsTransport(await raw, Tls(key).context(caller, server=True), server=True)
-    await transport.handshake()
+    await transport.handshake(lambda step, _: asyncio.to_thread(step), 1 << 16)
     transport.set_protocol(Echo(transport))
     await asyncio.Event().wait()
 

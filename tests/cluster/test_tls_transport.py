@@ -48,6 +48,10 @@ class Wire(asyncio.Transport):
     abort = close
 
 
+async def run_here(step, _received):
+    return step()
+
+
 class Pair:
     """Two TLS endpoints, and the wires between them."""
 
@@ -80,7 +84,7 @@ class Pair:
 
     async def agree(self, piece=1 << 20):
         """Run the handshake until it completes or fails."""
-        shaking = [asyncio.ensure_future(end.handshake()) for end in self.ends]
+        shaking = [asyncio.ensure_future(end.handshake(run_here, 4096)) for end in self.ends]
         await asyncio.sleep(0)
         while self.carry(piece=piece):  # noqa: ASYNC110 - the ends, and nothing else, have turns between
             await asyncio.sleep(0)

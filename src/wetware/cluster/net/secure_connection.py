@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_transport
@@ -19,6 +20,8 @@ __all__ = ["HANDSHAKE_TIMEOUT_SECONDS", "TlsConnection", "start_tls"]
 
 HANDSHAKE_TIMEOUT_SECONDS: Final = 5.0
 """The timeout for the TLS handshake, in seconds."""
+MAX_HANDSHAKE_BYTES: Final = 6 << 10
+"""A peer needs under 1 KiB, or 4 KiB if it repeats a hello with post-quantum keys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +52,7 @@ async def start_tls(
         # Creating a context fails if the process has no free file descriptors.
         transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
-            await transport.handshake()
+            await transport.handshake(partial(tls.run_step, server=server), MAX_HANDSHAKE_BYTES)
     except OSError as error:  # ssl.SSLError and TimeoutError are such errors, too
         raw.abort()
         raise BrokenError(f"the TLS handshake failed: {str(error) or 'the peer does not answer'}") from error

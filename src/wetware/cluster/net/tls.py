@@ -14,11 +14,13 @@ The named tests are in `tests/cluster/test_tls.py`. Source: RFC 8446.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import ssl
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final
 
 from wetware.systems import unsupported_system_error
@@ -38,7 +40,7 @@ from wetware.cluster.net.certificate import (
 from wetware.errors import InternalError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from wetware.capnp.rpc.vat import Connection
     from wetware.cluster.keys.identity import NodeKey, PeerId
@@ -48,6 +50,8 @@ __all__ = ["Tls", "channel_of"]
 _ALPN_PROTOCOL: Final = "ww/1"
 _NO_CHECK_TIME: Final = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which `ssl` has no name."""
+_NO_COMPRESSED_CERTIFICATES: Final = 1 << 34
+"""SSL_OP_NO_RX_CERTIFICATE_COMPRESSION of OpenSSL 3.2, without which a handshake's size bounds nothing."""
 
 
 class _PeerCheckingSSLObject(ssl.SSLObject):
@@ -81,13 +85,23 @@ class _PeerCheckingSSLContext(ssl.SSLContext):
 
 
 class Tls:
-    """Creates the TLS contexts for one node key."""
+    """Creates the TLS contexts for one node key, and runs their handshakes."""
 
-    __slots__ = ("_pem", "me")
+    __slots__ = ("_pem", "_threads", "me")
 
     def __init__(self, key: NodeKey) -> None:
         self.me = key.peer
         self._pem = node_pem(key)
+        # One for each direction, so that hostile peers occupy neither the node's other threads nor its dials.
+        self._threads = {server: ThreadPoolExecutor(1, "wetware-handshake") for server in (False, True)}
+
+    async def run_step(self, step: Callable[[], bool], _received: int, *, server: bool) -> bool:
+        """Run a step of a handshake in a thread (`TlsTransport.handshake`)."""
+        try:
+            running = asyncio.get_running_loop().run_in_executor(self._threads[server], step)
+        except RuntimeError as error:  # the system has refused the thread
+            raise OSError(f"cannot start a thread: {error}") from None
+        return await running
 
     def context(self, expected: PeerId, *, server: bool) -> ssl.SSLContext:
         """Return a TLS context for one connection.
@@ -99,6 +113,8 @@ class Tls:
         context = _PeerCheckingSSLContext(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)
         context.me, context.expected = self.me, expected
         context.minimum_version = ssl.TLSVersion.TLSv1_3
+        if ssl.OPENSSL_VERSION_INFO >= (3, 2):
+            context.options |= _NO_COMPRESSED_CERTIFICATES
         context.check_hostname = False  # the peer is identified by its key
         context.verify_mode = ssl.CERT_REQUIRED
         context.verify_flags |= _NO_CHECK_TIME  # a board without a battery starts in 1970

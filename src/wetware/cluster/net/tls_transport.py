@@ -14,6 +14,9 @@ Invariants:
    (test_data_written_before_eof_is_delivered).
 4. An error in the stream ends the connection (test_tampered_byte_closes_the_connection).
 
+5. The peer's handshake is bounded, and processed in a thread. Parsing one crafted certificate of 500 bytes
+   takes OpenSSL a fifth of a second (`tests/services/test_slow_certificates.py`).
+
 The named tests are in `tests/cluster/test_tls_transport.py`.
 """
 
@@ -22,12 +25,15 @@ from __future__ import annotations
 import asyncio
 import ssl
 import weakref
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, Final, cast
+from typing import Any, Final, TypeAlias, cast
 
 from wetware.capnp.rpc.stream_protocol import StreamProtocol
 
-__all__ = ["TlsTransport"]
+__all__ = ["StepRunner", "TlsTransport"]
+
+StepRunner: TypeAlias = Callable[[Callable[[], bool], int], Awaitable[bool]]
 
 _READ_BUFFER_BYTES: Final = 256 << 10
 """The maximum number of bytes that are read at once, or buffered before a protocol is set."""
@@ -49,9 +55,17 @@ class TlsTransport:
         raw: the plain transport.
         context: the TLS context, which checks the peer.
         server: whether this end has accepted the connection.
+        server_hostname: the name that a web server's certificate must have.
     """
 
-    def __init__(self, raw: asyncio.Transport, context: ssl.SSLContext, *, server: bool) -> None:
+    def __init__(
+        self,
+        raw: asyncio.Transport,
+        context: ssl.SSLContext,
+        *,
+        server: bool,
+        server_hostname: str | None = None,
+    ) -> None:
         self._loop = loop = asyncio.get_running_loop()
         buffer = _buffers.get(loop)
         if buffer is None:
@@ -59,46 +73,73 @@ class TlsTransport:
         self._buffer = buffer
         self._raw = raw
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=server)
+        self._tls = context.wrap_bio(
+            self._incoming, self._outgoing, server_side=server, server_hostname=server_hostname
+        )
         self._records: Any = getattr(self._tls, "_sslobj", self._tls)  # the same without a step in between
-        self._handshake_done: asyncio.Future[None] = loop.create_future()
+        self._is_established = False
+        self._early = bytearray()  # received during the handshake, and not yet given to OpenSSL
+        self._has_news = asyncio.Event()
+        self._loss: Exception = ConnectionResetError("the other end has closed the connection")
         self._protocol: asyncio.BufferedProtocol | None = None
         self._paused = False
         self._closing = False
         self._at_end = False
         self._abort_timer: asyncio.TimerHandle | None = None
 
-    async def handshake(self) -> None:
-        """Do the TLS handshake.
+    async def handshake(self, run_step: StepRunner, max_bytes: int) -> None:
+        """Do the TLS handshake. After an error or a cancellation, the caller must abort the plain transport.
+
+        Args:
+            run_step: calls a function in a thread, given the number of new bytes that it will process.
+            max_bytes: how much the peer may send until the handshake is complete.
 
         Raises:
             OSError: the other end is not the expected peer, does not support TLS, or has disconnected.
         """
         raw = self._raw
-        raw.pause_reading()  # until the protocol is this one
+        raw.pause_reading()  # so that no callback uses OpenSSL while a thread does
         raw.set_protocol(StreamProtocol(self))
-        self._continue_handshake()
+        left = max_bytes
+        is_complete = self._continue_handshake()  # a client's hello; nothing has been received
+        while not is_complete:
+            self._flush_encrypted_bytes()
+            if not left:
+                raise ssl.SSLError(1, f"the peer's handshake exceeds {max_bytes} bytes")
+            await self._wait_for_early_bytes()
+            count = self._incoming.write(self._early[:left])
+            del self._early[:count]
+            left -= count
+            try:
+                is_complete = await run_step(self._continue_handshake, count)
+            except ssl.SSLError as error:
+                # Send the peer the TLS alert, but never let an unexpected peer complete its handshake.
+                if not isinstance(error, ssl.SSLCertVerificationError):
+                    self._flush_encrypted_bytes()
+                raise
+        self._flush_encrypted_bytes()
+        if self._closing:
+            raise self._loss
+        self._incoming.write(self._early)
+        self._early.clear()
+        self._is_established = True
         raw.resume_reading()
-        await self._handshake_done
 
-    def _continue_handshake(self) -> None:
-        error: OSError | None = None
+    def _continue_handshake(self) -> bool:
+        """Process the received bytes, and return whether the handshake is complete."""
         try:
             self._tls.do_handshake()
         except ssl.SSLWantReadError:
-            self._flush_encrypted_bytes()
-            return
-        except OSError as failure:
-            error = failure
-        # Send the peer the TLS alert, but never let an unexpected peer complete its handshake.
-        if not isinstance(error, ssl.SSLCertVerificationError):
-            self._flush_encrypted_bytes()
-        if self._handshake_done.done():
-            return
-        if error is None:
-            self._handshake_done.set_result(None)
-        else:
-            self._handshake_done.set_exception(error)
+            return False
+        return True
+
+    async def _wait_for_early_bytes(self) -> None:
+        if not self._closing:
+            self._has_news.clear()
+            self._raw.resume_reading()
+            await self._has_news.wait()
+        if self._closing:
+            raise self._loss
 
     def detach(self) -> bytes:
         """Detach from the plain transport, and return the bytes read since the handshake."""
@@ -113,14 +154,17 @@ class TlsTransport:
         return self._buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Decrypt the received bytes, or continue the handshake if it is not complete."""
+        """Decrypt the received bytes, or keep them for the handshake if that is not complete."""
         if self._closing:
+            return
+        if not self._is_established:
+            self._early += self._buffer[:nbytes]
+            self._raw.pause_reading()
+            self._has_news.set()
             return
         self._incoming.write(self._buffer[:nbytes])
         if self._protocol is not None:
             self._read()
-        elif not self._handshake_done.done():
-            self._continue_handshake()
         elif self._incoming.pending > _READ_BUFFER_BYTES:
             self._raw.pause_reading()
 
@@ -134,10 +178,9 @@ class TlsTransport:
         self._closing = True
         if self._abort_timer is not None:
             self._abort_timer.cancel()
-        if not self._handshake_done.done():
-            self._handshake_done.set_exception(
-                exc or ConnectionResetError("the other end has closed the connection")
-            )
+        if not self._is_established:
+            self._loss = exc or self._loss
+            self._has_news.set()
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connection_lost(exc)

@@ -90,15 +90,17 @@ class RequesterServer(Requester_Server, LoopbackGrants_Server):
         self._permission.scope.revoke(why)
 
     async def get(self, *, url: str, context: Any) -> Any:
-        return await self._fetch_whole_response(Request("GET", parse_url(url)))
+        return await self._fetch_whole_response(Request("GET", parse_url(url)), context)
 
     async def post(self, *, url: str, headers: Sequence[Requester_Header], body: Any, context: Any) -> Any:
         return await self._fetch_whole_response(
-            Request("POST", parse_url(url), _header_pairs(headers), bytes(body))
+            Request("POST", parse_url(url), _header_pairs(headers), bytes(body)), context
         )
 
-    async def _fetch_whole_response(self, request: Request) -> Any:
-        exchange = self._sender().start_request(self._permission, request, DEFAULT_MAX_REDIRECTS)
+    async def _fetch_whole_response(self, request: Request, context: object) -> Any:
+        exchange = self._sender().start_request(
+            self._permission, request, DEFAULT_MAX_REDIRECTS, caller=getattr(context, "sender", None)
+        )
         quota = self._permission.scope.quota
         pieces: list[bytes] = []
         size = 0
@@ -124,13 +126,13 @@ class RequesterServer(Requester_Server, LoopbackGrants_Server):
 
     async def request(self, *, request: Requester_Request, context: Any) -> Any:
         try:
-            return await self._request(request)
+            return await self._request(request, context)
         except WetwareError as error:
             if not request.reports:
                 raise
             return {"response": {"status": http_status_for_error(error), "error": str(error)}}
 
-    async def _request(self, request: Requester_Request) -> Any:
+    async def _request(self, request: Requester_Request, context: object) -> Any:
         source = request.source or None
         if source is not None and request.body:
             raise LocalError("a request can have `body` or `source`, but not both")
@@ -149,6 +151,7 @@ class RequesterServer(Requester_Server, LoopbackGrants_Server):
             min(request.redirects, MAX_REDIRECTS),
             seconds=request.seconds,
             source=source,
+            caller=getattr(context, "sender", None),
         )
         head = await exchange.wait_for_headers()
         body = exchange.body

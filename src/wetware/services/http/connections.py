@@ -7,7 +7,7 @@ Invariants:
 3. The number of connections is limited, and further requests wait in order. An idle connection is closed when
    another host needs its slot.
 4. The system's certificates are loaded on first use of TLS, in a thread, because that would block the event
-   loop for 30 ms (test_certificates_load_lazily_off_the_loop_thread).
+   loop for 30 ms (test_certificates_load_lazily_off_the_loop_thread). So are a server's (`tls_client.py`).
 """
 
 from __future__ import annotations
@@ -19,11 +19,13 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.services.http.connection import Connection
+from wetware.services.http.tls_client import start_tls
 from wetware.services.outbound.trusted_roots import load_node_roots
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.services.http.core.urls import Url
     from wetware.services.outbound.core.destinations import Route
     from wetware.services.outbound.dialer import Dialer
@@ -72,12 +74,13 @@ class Pool:
         # values are origins; least recently used first
         self._idle: dict[Connection, tuple[str, str, int]] = {}
 
-    async def acquire(self, url: Url, *, fresh: bool = False) -> Connection:
+    async def acquire(self, url: Url, *, fresh: bool = False, caller: Sender | None = None) -> Connection:
         """Acquire a connection for one request. Release it with `release`.
 
         Args:
             url: the URL of the request.
             fresh: whether to open a new connection even if an idle one exists.
+            caller: who is charged for a TLS handshake, if that is known.
 
         Raises:
             NotPermittedError: the host has no permitted address.
@@ -86,9 +89,8 @@ class Pool:
         """
         await self._slots.acquire()
         try:
-            return (None if fresh else self._take_idle_connection(url.origin)) or await self._open_connection(
-                url
-            )
+            idle = None if fresh else self._take_idle_connection(url.origin)
+            return idle or await self._open_connection(url, caller)
         except BaseException:
             self._slots.release()
             raise
@@ -114,26 +116,28 @@ class Pool:
             self._drop(connection)
         return None
 
-    async def _open_connection(self, url: Url) -> Connection:
+    async def _open_connection(self, url: Url, caller: Sender | None) -> Connection:
         if self._open_count >= self._max_connections:
             # An idle connection must exist: this request holds a slot, so fewer than the maximum are in use.
             self._drop(next(iter(self._idle)))
         self._open_count += 1
         try:
-            return await self._connect(url)
+            return await self._connect(url, caller)
         except BaseException:
             self._open_count -= 1
             raise
 
-    async def _connect(self, url: Url) -> Connection:
+    async def _connect(self, url: Url, caller: Sender | None) -> Connection:
         opened = await self._dialer.open(self._find_route(url.host, url.port))
         connection = Connection(url.authority)
-        connect = partial(asyncio.get_running_loop().create_connection, lambda: connection, sock=opened)
+        connect = partial(asyncio.get_running_loop().create_connection, sock=opened)
         try:
             if url.scheme == "http":
-                await connect()
+                await connect(lambda: connection)
             else:
-                await connect(ssl=await self._tls_context(), server_hostname=url.host)
+                context = await self._tls_context()
+                raw, _ = await connect(asyncio.Protocol)
+                await start_tls(raw, context, url.host, connection, caller)
         except (OSError, ssl.SSLError) as error:
             opened.close()
             why = getattr(error, "verify_message", "") or getattr(error, "reason", "") or error.strerror
@@ -152,6 +156,7 @@ class Pool:
     async def _tls_context(self) -> ssl.SSLContext:
         if self._tls is None:
             self._tls = await asyncio.to_thread(_default_tls_context)
+        self._tls.options |= ssl.OP_NO_RENEGOTIATION  # or a read on the event loop could verify certificates
         self._tls.set_alpn_protocols(["http/1.1"])
         return self._tls
 

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.base.allowance import UsageLimiter
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.schema.tcp_capnp import ByteSource
     from wetware.services.http.connection import Connection
     from wetware.services.http.connections import Pool
@@ -82,13 +83,14 @@ class Exchange:
         redirects: the maximum number of redirects to follow; with 0, a redirect is returned as the response.
         bounds: the limits of the request.
         source: the source of the request's body, if it is streamed.
+        caller: who is charged for its TLS handshakes, if that is known.
         ended: called at the end of the exchange.
 
     Attributes:
         body: the response body, filled as it arrives.
     """
 
-    __slots__ = ("_allowance", "_bounds", "_head", "_permit", "_pool", "_source", "_task", "body")
+    __slots__ = ("_allowance", "_bounds", "_caller", "_head", "_permit", "_pool", "_source", "_task", "body")
 
     def __init__(
         self,
@@ -99,6 +101,7 @@ class Exchange:
         redirects: int,
         bounds: RequestLimits,
         source: ByteSource | None,
+        caller: Sender | None,
         ended: Callable[[Exchange], object],
     ) -> None:
         loop = asyncio.get_running_loop()
@@ -107,6 +110,7 @@ class Exchange:
         self._allowance = allowance
         self._bounds = bounds
         self._source = source
+        self._caller = caller
         self._head: asyncio.Future[ResponseHeaders] = loop.create_future()
         self.body = ByteBuffer(permission.scope.quota)
         self._task: asyncio.Task[None] | None = loop.create_task(self._run(request, redirects))
@@ -176,7 +180,7 @@ class Exchange:
         is_repeatable = request.method in IDEMPOTENT_METHODS and (not request.streamed or promised == 0)
         again = False
         while True:
-            connection = await self._pool.acquire(request.url, fresh=again)
+            connection = await self._pool.acquire(request.url, fresh=again, caller=self._caller)
             again = connection.used > 0 and is_repeatable and not again
             try:
                 connection.send(head + request.body, has_body=request.method != "HEAD")

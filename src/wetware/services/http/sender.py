@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     import ssl
 
     from wetware.base.allowance import UsageLimiter
+    from wetware.capnp.wire import message_reader
     from wetware.schema.tcp_capnp import ByteSource
     from wetware.services.http.core.requests import Request
     from wetware.services.http.permission import Permission
@@ -61,6 +62,7 @@ class Sender:
         *,
         seconds: float = 0.0,
         source: ByteSource | None = None,
+        caller: message_reader.Sender | None = None,
     ) -> Exchange:
         """Send a request.
 
@@ -70,6 +72,7 @@ class Sender:
             redirects: the maximum number of redirects to follow.
             seconds: the timeout, capped at the grant's; 0 means the grant's timeout.
             source: the source of the request's body, if it is streamed.
+            caller: who is charged for its TLS handshakes, if that is known.
 
         Raises:
             NotPermittedError: the request is not permitted.
@@ -99,7 +102,7 @@ class Sender:
 
         self._close_when_idle = False
         exchange = Exchange(
-            self._pool, request, permission, self._allowance, redirects, bounds, source, ended
+            self._pool, request, permission, self._allowance, redirects, bounds, source, caller, ended
         )
         self._exchanges.add(exchange)
         permission.scope.track_connection(exchange.cancel)

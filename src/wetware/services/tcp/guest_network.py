@@ -184,7 +184,8 @@ class _GuestSocket:
         network = self._network
         assert network.http is not None, "the caller has checked"
         self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
-        await serve(stream, network.http, host, port, network.count_request, network.tls_requests)
+        http = network.tls_work.charged(network.http)
+        await serve(stream, http, host, port, network.count_request, network.tls_requests)
 
     async def run_http_exchange(self) -> None:
         """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
@@ -196,7 +197,7 @@ class _GuestSocket:
         self.all_sent = True  # closing cancels the request
         self._network.count_request()
         with self._open_stream() as stream:
-            await serve_exchange(stream, self._network.http)
+            await serve_exchange(stream, self._network.tls_work.charged(self._network.http))
 
     @contextlib.contextmanager
     def _open_stream(self, host: str = "", port: int = 0) -> Iterator[ChannelStream]:

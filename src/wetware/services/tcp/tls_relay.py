@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.tls_protocol import HEADER, MAX_GUEST_FRAME_BYTES, Frame, frame
 from wetware.services.tcp.tls_settings import TlsSettings
+from wetware.services.tcp.tls_work import BYTES_PER_HANDSHAKE_BYTE, MAX_HANDSHAKE_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -30,12 +31,10 @@ if TYPE_CHECKING:
 
 __all__ = ["TlsRelay"]
 
-MAX_HANDSHAKE_BYTES: Final = 256 << 10
 _CHUNK_BYTES: Final = 128 << 10
 _RECORD_BYTES: Final = 16 << 10
 _CONNECTION_BYTES: Final = 400 << 10
 """The memory of OpenSSL's state and of both buffers, which never shrink."""
-_BYTES_PER_HANDSHAKE_BYTE: Final = 16
 _ERROR_DETAILS: Final = ("library", "reason", "verify_code", "verify_message")
 
 
@@ -102,7 +101,7 @@ class TlsRelay:
                     received += len(content)
                     if received > MAX_HANDSHAKE_BYTES:
                         raise ValueError(f"the server's handshake exceeds {MAX_HANDSHAKE_BYTES} bytes")
-                    self._work.hold(self._tls, _CONNECTION_BYTES + _BYTES_PER_HANDSHAKE_BYTE * received)
+                    self._work.hold(self._tls, _CONNECTION_BYTES + BYTES_PER_HANDSHAKE_BYTE * received)
                     await self._continue_handshake()
                 if self._established.is_set() and not await self._decrypt():
                     await self._stream.write(frame(Frame.CLOSE))

@@ -16,19 +16,28 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.steps import Place
 from wetware.base.uninterrupted import uninterrupted
+from wetware.capnp.client import hook_of
+from wetware.capnp.hooks import Hook
+from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
+from wetware.capnp.wire.message_reader import Sender
+from wetware.schema.http_capnp import Requester
 from wetware.services.tcp.channel_stream import ignore_amount
 
 if TYPE_CHECKING:
     import ssl
     from collections.abc import Callable, Iterator
 
+    from wetware.capnp.hooks import Answer, Content
     from wetware.services.tcp.tls_settings import TlsSettings
 
-__all__ = ["TlsWork"]
+__all__ = ["BYTES_PER_HANDSHAKE_BYTE", "MAX_HANDSHAKE_BYTES", "TlsWork"]
 
 _T = TypeVar("_T")
 
 MAX_CACHED_CONTEXTS: Final = 3
+MAX_HANDSHAKE_BYTES: Final = 256 << 10
+BYTES_PER_HANDSHAKE_BYTE: Final = 16
+"""The memory that OpenSSL may need for each byte of a server's certificates."""
 
 
 class TlsWork:
@@ -40,7 +49,7 @@ class TlsWork:
         on_growth: called with the bytes that TLS has started to hold.
     """
 
-    __slots__ = ("_cache", "_sizes", "account", "on_cpu", "on_growth")
+    __slots__ = ("_cache", "_sender", "_sizes", "account", "on_cpu", "on_growth")
 
     def __init__(self) -> None:
         self.account: str | None = None
@@ -48,11 +57,20 @@ class TlsWork:
         self.on_growth: Callable[[int], None] = ignore_amount
         self._cache: dict[TlsSettings, ssl.SSLContext] = {}
         self._sizes: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
+        self._sender = Sender(NODE_COPIED_POINTERS)
 
     @property
     def held_bytes(self) -> int:
         """The memory of the contexts and connections."""
-        return sum(self._sizes.values())
+        return sum(self._sizes.values()) + self._sender.decoded_bytes
+
+    def charged(self, http: Requester) -> Requester:
+        """Return a client whose TLS handshakes are this process's work, although the node makes its calls."""
+        self._sender.account = self.account
+        self._sender.on_cpu = self.on_cpu
+        self._sender.on_growth = self.on_growth
+        hook = hook_of(http)
+        return http if hook is None else Requester(_CallsOf(self._sender, hook))
 
     def hold(self, owner: object, size: int) -> None:
         """Charge `size` bytes for as long as `owner` exists."""
@@ -93,6 +111,25 @@ class TlsWork:
         """Drop the cached keys and the references to the process, which has ended."""
         self._cache.clear()
         self.on_cpu = self.on_growth = ignore_amount
+        self._sender.on_cpu = self._sender.on_growth = None
+
+
+class _CallsOf(Hook):
+    """Marks each call as that of a sender, as its own connection would."""
+
+    __slots__ = ("_hook", "_sender")
+
+    def __init__(self, sender: Sender, hook: Hook) -> None:
+        self._sender = sender
+        self._hook = hook
+
+    def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
+        params = content.reader()
+        params.sender = self._sender
+        return self._hook.send(interface_id, method_id, params, hints)
+
+    def resolved(self) -> Hook:
+        return self._hook.resolved()
 
 
 @contextlib.contextmanager
