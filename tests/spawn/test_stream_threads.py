@@ -227,6 +227,53 @@ async def test_generator_keeps_its_own_thread_across_steps_and_other_calls_get_a
     assert not caplog.records
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", ["shared", "auto"])
+@pytest.mark.parametrize("share", [exported, leash])
+def test_call_after_a_break_runs_outside_the_abandoned_transaction(db, isolation, share, caplog, monkeypatch):
+    monkeypatch.setattr(place_streams, "RELEASE_SECONDS", 600)
+    source = """import asyncio
+for turns in range(20):
+    async for _ in await db.rows(): break
+    for _ in range(turns % 3): await asyncio.sleep(0)
+    await asyncio.gather(db.pay(), db.pay()) if turns % 2 else await db.pay()"""
+    with Sandbox(capabilities={"db": share(db)}, isolation=isolation) as box:
+        assert box.run(source).ok
+    assert db._committed() == 30
+    assert not caplog.records
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("ending", "warnings"), [("pass", 0), ("break", 1), ("os.abort()", 1)])
+def test_host_is_warned_if_a_generator_ends_early_around_other_calls(db, ending, warnings, caplog):
+    with Sandbox(capabilities={"db": db}) as box:
+        box.run(f"import os\nasync for _ in await db.rows():\n await db.pay()\n {ending}")
+    assert caplog.text.count("Database._read has ended early") == warnings
+
+
+@pytest.mark.slow
+def test_function_that_waits_for_a_dropped_generators_lock_gets_it():
+    lock = threading.Lock()
+
+    class Store:
+        def rows(self):
+            with lock:
+                yield from range(2)
+
+        def write(self):
+            with lock:
+                return "written"
+
+    source = """import asyncio
+writing = asyncio.create_task(store.write())
+await asyncio.sleep(0)
+del kept
+await writing"""
+    with Sandbox(capabilities={"store": Store()}, call_in="thread") as box:
+        box.run("kept = await store.rows()\nawait anext(kept)")
+        assert box.run(source).value == "written"
+
+
 def report(words: list[str]):
     return vars(argparse.ArgumentParser().parse_args(words))
 

@@ -26,6 +26,7 @@ from wetware.guest.relay import ACTIVE_RELAYS
 from wetware.schema.host_object_capnp import GuestCalls, HostObject
 from wetware.spawn.calls.call_errors import builtin_error, not_an_object
 from wetware.spawn.calls.exports import (
+    HAS_DROPPED_STREAM,
     ROUTE,
     Proxy,
     call_over_rpc,
@@ -140,7 +141,9 @@ async def _call_host_object(
     arguments, handles = encode_call(listed, by_name, conventions) if deferred is None else (b"", ())
     with CALL_LOGS[0].call(f"{name}.{method}".rstrip("."), args, named) if is_logged else _NOT_LOGGED:
         direct = None
-        if (
+        if HAS_DROPPED_STREAM[0]:
+            _release_dropped_streams()  # a direct call would overtake that
+        elif (
             name
             and arguments
             and not handles
@@ -196,6 +199,14 @@ def report_idleness(loop: GuestLoop | None, *, is_idle: bool) -> None:
         _IS_IDLE[0] = is_idle
         _calls_of(loop).set_idle(idle=is_idle)
         link.flush()
+
+
+def _release_dropped_streams() -> None:
+    """Let the host close their generators first, or the next call would run inside their transactions."""
+    loop = asyncio.get_running_loop()
+    if isinstance(loop, GuestLoop) and loop.link is not None:
+        HAS_DROPPED_STREAM[0] = False
+        loop.link.peer.connection.imports.send_queued_releases()
 
 
 def _loop_for_direct_call(method: str, arguments: bytes) -> GuestLoop | None:

@@ -5,6 +5,7 @@ Invariants:
 1. A call belongs to the step during which it arrives, even if several runs share its object. It uses no
    other step's thread, event loop or context variables.
 2. Calls start in the order of arrival, and plain functions do not overlap, unless the place `is_parallel`.
+   The closing of a generator in its own thread waits only briefly: a function may be waiting for its lock.
 3. A call keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
 4. With "caller", a step ends only after its running plain functions, and a run or a `Sandbox` after its async
    ones too. Its other calls are refused: the caller may close their transaction next.
@@ -31,7 +32,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
-from wetware.spawn.calls.callers import run_and_report, run_in_context
+from wetware.spawn.calls.callers import is_interruption, run_and_report, run_in_context
 from wetware.spawn.calls.generators import GeneratorSource, is_plain_generator
 from wetware.spawn.calls.host_objects import as_capability, called_by, exported_method_names
 
@@ -53,6 +54,8 @@ _T = TypeVar("_T")
 MAX_PARALLEL_THREADS: Final = 32
 CLEANUP_SECONDS: Final = 30.0
 """How long `finish` waits for async functions. Another process that holds one could keep that busy."""
+CLOSE_WAIT_SECONDS: Final = 1.0
+"""How long a running function delays the closing of a generator that has its own thread."""
 _LOOP_CHECK_SECONDS: Final = 0.05
 
 _log: Final = logging.getLogger("wetware.spawn.host_objects")
@@ -92,14 +95,14 @@ class CallPlace:
         # The session's creator may be a request that has ended since.
         context = Context() if call_in == "caller" else copy_context()
         self.current = self._between_steps = self._new_step(context, None)
-        self._has_streams = False
+        self.has_streams = False
 
     @cached_property
     def streams(self) -> PlaceStreams:
         """The unfinished generators that run in threads."""
         from wetware.sandbox.place_streams import PlaceStreams  # most sandboxes have none
 
-        self._has_streams = True
+        self.has_streams = True
         return PlaceStreams(lambda: self.current)
 
     @cached_property
@@ -129,7 +132,7 @@ class CallPlace:
         """Await a step, and serve the calls that arrive meanwhile for the current task's caller."""
         self.current = step = self._step_for_caller()
         try:
-            if self._has_streams:
+            if self.has_streams:
                 await self.streams.close_released(step)
             return await running
         finally:
@@ -137,7 +140,7 @@ class CallPlace:
             await step.end()
             if is_last and not step.is_abandoned:
                 await self.finish()
-            elif self._has_streams:
+            elif self.has_streams:
                 await self.streams.end_step(step)
 
     def _step_for_caller(self) -> _Step:
@@ -151,7 +154,7 @@ class CallPlace:
 
     async def close_streams(self) -> None:
         """Close the generators that the end of the process has left, for the current task's caller."""
-        if self._has_streams and _OWN_CALLS.get() is not self._unfinished:  # as in `finish`
+        if self.has_streams and _OWN_CALLS.get() is not self._unfinished:  # as in `finish`
             await self.streams.close_all(self._step_for_caller(), CLEANUP_SECONDS)
 
     async def finish(self) -> None:
@@ -226,6 +229,8 @@ class _Step:
         return self._views[held]
 
     async def call(self, function: Callable[[], object], source: GeneratorSource | None = None) -> object:
+        if not self._is_parallel and (streams := self._streams_if_any()) is not None:
+            await streams.let_releases_pass()
         if (self.call_in == "node" and not (source and source.thread)) or inspect.iscoroutinefunction(
             function
         ):
@@ -275,11 +280,12 @@ class _Step:
         *,
         is_closing: bool = False,
     ) -> object:
-        await self._slots.acquire()
+        has_own_thread = source is not None and source.thread is not None
+        has_slot = await self._take_slot(CLOSE_WAIT_SECONDS if is_closing and has_own_thread else None)
         if self._is_refusing and not is_closing:
             self._slots.release()
             self._check_open()
-        self._is_in_thread = True
+        self._is_in_thread |= has_slot
         loop = asyncio.get_running_loop()
         context = copy_context()
         blocked = None if source and source.thread else self._blocked
@@ -293,15 +299,18 @@ class _Step:
                 self._note_use(result)
             if not outcome.cancelled():
                 outcome.set_result((result, error))  # `set_exception` refuses `StopIteration`
-            self._is_in_thread = False
-            self._slots.release()
+            if has_slot:
+                self._is_in_thread = False
+                self._slots.release()
 
         def work() -> object:
             if outcome.cancelled() or (blocked and blocked.has_left):
                 raise PermissionError("the function was not called, because its step was interrupted")
             return context.run(function)
 
-        if source is not None and not is_closing:
+        if source is None:
+            self._note_call()
+        elif not is_closing:
             self._note_use(source)
         if blocked is None:
             # In the loop's own few threads, functions that wait would hold up each other, and the node.
@@ -314,6 +323,15 @@ class _Step:
         if raised is not None:
             raise raised
         return result
+
+    async def _take_slot(self, seconds: float | None) -> bool:
+        """Wait for the turn of a plain function. Return False if it has not come in that time."""
+        if seconds is None:
+            return await self._slots.acquire()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                return await self._slots.acquire()
+        return False
 
     def _own_threads(self) -> CallThreads:
         if self._threads is None:
@@ -328,6 +346,14 @@ class _Step:
     def _note_use(self, source: GeneratorSource) -> None:
         if (place := self._place()) is not None:
             place.streams.note_use(source, self.caller_thread)
+
+    def _note_call(self) -> None:
+        if (streams := self._streams_if_any()) is not None and (thread := self.caller_thread) is not None:
+            streams.note_call(thread)
+
+    def _streams_if_any(self) -> PlaceStreams | None:
+        place = self._place()
+        return place.streams if place is not None and place.has_streams else None
 
     async def end(self) -> None:
         self._views = None  # a reference cycle
@@ -373,4 +399,6 @@ async def _awaiting(work: Awaitable[object], abandoned: Future[None]) -> object:
     try:
         return await work
     except SystemExit as error:  # it would stop this loop
+        if is_interruption(error):
+            raise
         raise RuntimeError("the function raised SystemExit") from error

@@ -7,7 +7,9 @@ Invariants:
 
 1. A released generator is closed at the first such opportunity, even if its step has just ended.
 2. When the session ends, all generators in its callers' threads are closed, released or not.
-3. If a generator stays open in a caller's thread after a step, or has to change threads, the host is warned.
+3. A call that arrives after a release starts after that generator has been closed.
+4. The host is warned if a generator stays open in a caller's thread after a step, has to change threads, or
+   ends early after other functions have run in its thread.
 
 Tests: `tests/spawn/test_stream_threads.py`.
 """
@@ -37,6 +39,9 @@ class _Step(Protocol):
     @property
     def caller_thread(self) -> int | None: ...
 
+    @property
+    def is_abandoned(self) -> bool: ...
+
     async def close_stream(self, source: GeneratorSource) -> None: ...
 
 
@@ -51,6 +56,8 @@ class PlaceStreams:
         self._current = current
         self._homes: dict[GeneratorSource, int | None] = {}  # the caller's thread, if it runs there
         self._closing: dict[GeneratorSource, asyncio.Task[None]] = {}
+        self._joined: set[GeneratorSource] = set()  # another function has run in its thread
+        self._arrivals = asyncio.Lock()
         self._is_used = False  # since the last step has ended
         self._warnings: set[str] = set()
 
@@ -61,13 +68,35 @@ class PlaceStreams:
         self._is_used = True
         if source not in self._homes:
             self._homes[source] = None if source.thread else caller_thread
-            source.on_finished.append(self._homes.pop)
+            source.on_finished.append(self._on_finished)
             source.on_released = self._on_released
         elif self._homes[source] not in (None, caller_thread):
             self._homes[source] = caller_thread
             self._warn(
                 "%s continues in another thread, because its own is not waiting for a step: %s", source
             )
+
+    def note_call(self, caller_thread: int) -> None:
+        """Note that a plain function runs in a caller's thread, and so in the generators' transactions."""
+        self._joined.update(each for each, home in self._homes.items() if home == caller_thread)
+
+    async def let_releases_pass(self) -> None:
+        """Wait until the generators that were released before a call are closed. Calls keep their order."""
+        async with self._arrivals:
+            if self._homes:
+                await asyncio.sleep(0)  # a release reaches its generator later than the call behind it
+            if self._closing:
+                await asyncio.wait(self._closing.values())
+
+    def _on_finished(self, source: GeneratorSource) -> None:
+        del self._homes[source]
+        if source in self._joined and not source.is_exhausted:
+            self._warn(
+                "%s has ended early, after other functions have run in its thread. If it was inside a "
+                "transaction, their writes were rolled back with it: %s",
+                source,
+            )
+        self._joined.discard(source)
 
     def _on_released(self, source: GeneratorSource) -> None:
         self._start_closing(source, self._current())
@@ -98,7 +127,10 @@ class PlaceStreams:
         while self._held_in(step) and loop.time() < deadline:  # noqa: ASYNC110 - rarely more than once
             await asyncio.sleep(_POLL_INTERVAL_SECONDS)
         await self.close_released(step)
-        if (source := self._held_in(step)) is not None:
+        source = self._held_in(step)
+        if step.is_abandoned:  # its thread has left, and closes nothing until its next step
+            source = next((each for each, home in self._homes.items() if home), None)
+        if source is not None:
             self._warn(
                 "a step has left %s unfinished in the calling thread. If it is inside a transaction, that "
                 "thread's own writes join it, and may be rolled back: %s",

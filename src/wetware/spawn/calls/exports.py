@@ -81,7 +81,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ROUTE", "Exports", "LocalExports", "PlainClient", "Proxy", "Stream"]
 __all__ += ["call_over_rpc", "conventions_now", "encode_call", "found_proxy", "outcome_of"]
-__all__ += ["with_offered_types"]
+__all__ += ["HAS_DROPPED_STREAM", "with_offered_types"]
 
 _NO_CONVENTIONS: Final = Conventions()
 _TYPED_CONVENTIONS: Final = Conventions(typed=True)
@@ -176,6 +176,10 @@ class Exports(HostObject, Proxy):
         return partial(ROUTE[0], self, "call")
 
 
+HAS_DROPPED_STREAM: Final = [False]
+"""Whether a stream was dropped before its end. A guest's next call must not overtake that release."""
+
+
 class _Reading(enum.Enum):
     OPEN = enum.auto()
     ENDED = enum.auto()
@@ -199,6 +203,10 @@ class Stream:
         self._hints = hints  # those of a parameter's `AsyncIterator[…]`
         self._state = _Reading.OPEN
 
+    def __del__(self) -> None:
+        if self._state is _Reading.OPEN:
+            HAS_DROPPED_STREAM[0] = True
+
     def __aiter__(self) -> Stream:
         return self
 
@@ -210,6 +218,7 @@ class Stream:
                 items = await self._read()
             except BaseException:
                 self._end(_Reading.FAILED)
+                HAS_DROPPED_STREAM[0] = True
                 raise
             if items:
                 return items[0]

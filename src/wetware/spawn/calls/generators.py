@@ -71,6 +71,11 @@ class GeneratorSource:
             return not self._generator.gi_running and self._generator.gi_frame is None
         return self._async().ag_frame is None
 
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether it was read to its end."""
+        return self._state is _State.ENDED
+
     def note_if_finished(self) -> None:
         """Call the functions in `on_finished`, if the generator has ended."""
         while self.on_finished and self.is_finished:

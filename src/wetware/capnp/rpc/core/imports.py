@@ -109,6 +109,11 @@ class Imports:
             entry.queued = True
             self._connection.agenda.post(self._release_unreferenced, entry)
 
+    def send_queued_releases(self) -> None:
+        """Send the queued releases now, so that the next call does not overtake them."""
+        for entry in [each for each in self.entries.values() if each.queued]:
+            self._release_unreferenced(entry)
+
     def _release_unreferenced(self, entry: Import) -> None:
         entry.queued = False
         if self.entries.get(entry.id) is entry and (entry.cap is None or entry.cap() is None):
