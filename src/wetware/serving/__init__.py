@@ -6,5 +6,8 @@ has the sites of a node. `connection.py` parses HTTP, and `core/request_head.py`
 the application. The node validates each response, and `core/response.py` serializes it. `websocket.py`
 handles WebSockets, and `probe.py` health checks.
 
+The gateway shares `core/request_head.py`, `core/declined_upgrade.py` and `reset.py`. The server of `admin/`
+shares the first.
+
 For a wasi:http component, a site starts one process for each request (`core/scaling.py`).
 """

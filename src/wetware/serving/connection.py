@@ -16,16 +16,14 @@ Invariants:
 
 from __future__ import annotations
 
-import contextlib
 import re
-import socket
-import struct
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final
 
 import httptools
 
 from wetware.base.guest_protocol.request_records import CLIENT_HALF_CLOSED
+from wetware.serving.core.declined_upgrade import DeclinedUpgrade
 from wetware.serving.core.request_head import (
     MAX_HEADER_BYTES,
     ROUTE_CHECK_STATUS,
@@ -36,6 +34,7 @@ from wetware.serving.core.request_head import (
 )
 from wetware.serving.core.response import ResponseEncoder, error_response
 from wetware.serving.request import HEADER_OVERHEAD_BYTES, NO_DEADLINE, HttpRequest
+from wetware.serving.reset import reset_connection
 from wetware.serving.websocket import WebSocket, wants_websocket
 
 if TYPE_CHECKING:
@@ -56,7 +55,6 @@ _MEASURE_AFTER_BYTES: Final = 16 << 10
 _IDLE_BYTES: Final = 4 << 10
 _IDLE_TLS_BYTES: Final = 320 << 10
 """The event loop gives each TLS connection a read buffer of 256 KiB."""
-_RESET_ON_CLOSE_OPTION: Final = struct.pack("ii", 1, 0)
 _TOO_MANY_CONNECTIONS: Final = "too many connections are open"
 _REQUEST_LINE_PATTERN: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
@@ -81,7 +79,7 @@ class HttpConnection:
             "_incoming_request",
             "_discard_until",
             "_half_closed",
-            "_framing",
+            "_declined",
             "_header_bytes",
             "_headers",
             "_is_excess",
@@ -114,7 +112,7 @@ class HttpConnection:
         self._header_bytes = -1  # bytes received for the current head; negative before the first
         self._check_header_size = False  # whether the head needs a size check
         self._bytes_since_chunk = 0  # bytes received since the last body chunk
-        self._framing = b""  # a synthetic head with the body's length, for a declined upgrade
+        self._declined: DeclinedUpgrade | None = None  # from its head until the parser has stopped
         self._incoming_request: HttpRequest | None = None  # the request whose body is being read
         self._active_request: HttpRequest | None = None  # the request whose response is being written
         self._waiting: deque[HttpRequest] = deque()
@@ -172,11 +170,7 @@ class HttpConnection:
 
     def reset(self) -> None:
         """Abort the connection with a TCP reset, so that a truncated response does not look complete."""
-        with contextlib.suppress(OSError, AttributeError):  # the socket is already closed or gone
-            self.transport.get_extra_info("socket").setsockopt(
-                socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE_OPTION
-            )
-        self.transport.abort()
+        reset_connection(self.transport)
 
     def _abandon(self, request: HttpRequest) -> None:
         if request.worker is not None:
@@ -270,12 +264,10 @@ class HttpConnection:
                 if self._socket is not None:
                     self._socket.start_handshake(data[start:])
                     return
-                # The upgrade is unsupported, so handle the request as plain HTTP (RFC 9110, 7.8). The parser
-                # has skipped the body, so a new parser is given a synthetic head that describes only the
-                # body.
-                self._parser = httptools.HttpRequestParser(self)
-                framing, self._framing = self._framing, b""
-                self._parser.feed_data(framing)
+                declined = self._declined
+                assert declined is not None
+                self._declined = None
+                self._parser = declined.resume(self)
             else:
                 start += step
 
@@ -289,13 +281,11 @@ class HttpConnection:
             self._headers.append((name.lower(), value.rstrip()))
 
     def on_headers_complete(self) -> None:
-        if self._incoming_request is not None:  # the synthetic head from `_framing`
+        if self._incoming_request is not None:  # the synthetic head of a declined upgrade
             return
         parser, url, headers = self._parser, self._url, self._headers
         self._url, self._headers = b"", []
         version = parser.get_http_version()
-        if version not in ("1.1", "1.0"):
-            raise RefusedError(505, "unsupported HTTP version: use HTTP/1.1")
         method = parser.get_method().decode("ascii")
         if self._check_header_size:
             check_size(url, headers)
@@ -333,8 +323,7 @@ class HttpConnection:
             ):
                 self._socket = WebSocket(self, fields[1:-1])
                 return
-            framing = b"transfer-encoding: chunked" if chunked else b"content-length: %d" % length
-            self._framing = b"POST / HTTP/1.1\r\n%b\r\n\r\n" % framing
+            self._declined = DeclinedUpgrade(length=length, chunked=chunked, keep=parser.should_keep_alive())
         answer = ResponseEncoder(head=method == "HEAD", old=old, keep=keep)
         self._incoming_request = request = HttpRequest(self, fields, answer, length, expects_continue)
         if self._active_request is not None:
@@ -356,7 +345,7 @@ class HttpConnection:
 
     def on_message_complete(self) -> None:
         request = self._incoming_request
-        if request is None or self._framing:  # a WebSocket, or a head whose body is still to be read
+        if request is None or self._declined is not None:  # a WebSocket, or the body is still to be read
             return
         self._incoming_request = None
         self._bytes_since_chunk = 0

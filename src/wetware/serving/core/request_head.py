@@ -1,4 +1,4 @@
-"""Parses and validates a request line and headers before an application receives them.
+"""Parses and validates a request line and headers for web applications, the gateway and `admin/`.
 
 Invariants:
 
@@ -67,21 +67,31 @@ whether the body is chunked, and whether the client waits for `100 Continue` bef
 
 
 def read_head(
-    method: str, url: bytes, version: str, headers: list[tuple[bytes, bytes]], route: bytes | None = None
+    method: str,
+    url: bytes,
+    version: str,
+    headers: list[tuple[bytes, bytes]],
+    route: bytes | None = None,
+    max_headers: float = MAX_HEADER_COUNT,
 ) -> ParsedRequest:
     """Parse the head of a request.
 
     Args:
         method: the method, in upper case.
         url: the target, as it was sent.
-        version: the version of HTTP, `1.0` or `1.1`.
+        version: the version of HTTP, such as `1.1`.
         headers: the lower-case header names and their values; an absolute target replaces the Host header.
         route: the value of `ROUTE_HEADER` that this site accepts; None if it is not a service's replica.
+        max_headers: the maximum number of headers.
 
     Raises:
         RefusedError: the head is not valid HTTP, has too many headers, is meant for another site, or only
             checks the route.
     """
+    if version not in ("1.1", "1.0"):
+        raise RefusedError(505, "unsupported HTTP version: use HTTP/1.1")
+    if method == "CONNECT":
+        raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     hosts = length = 0
     chunked = expects = is_routed = False
     for name, value in headers:
@@ -91,7 +101,7 @@ def read_head(
                 if not _is_host(value):
                     raise RefusedError(400, "invalid Host header")
             elif name == b"content-length":
-                length = int(value)
+                length = int(value.lstrip(b"0") or b"0")  # `int` refuses thousands of digits
             elif name == b"expect":
                 expects = value.lower() == b"100-continue" and version != "1.0"
             elif name == ROUTE_HEADER:
@@ -102,8 +112,8 @@ def read_head(
                 raise RefusedError(501, "unsupported Transfer-Encoding: only chunked is supported")
             else:
                 chunked = True
-    if len(headers) > MAX_HEADER_COUNT:
-        raise RefusedError(431, f"too many request headers (maximum {MAX_HEADER_COUNT})")
+    if len(headers) > max_headers:
+        raise RefusedError(431, f"too many request headers (maximum {max_headers})")
     if is_routed:
         if url == ROUTE_CHECK_PATH:
             raise RefusedError(ROUTE_CHECK_STATUS, "the service has this address")
@@ -142,8 +152,6 @@ def headers_too_long_error(target: int) -> RefusedError:
 
 def _path_and_query(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
     """Return the path and query of a target that is an absolute URL or `*`."""
-    if method == "CONNECT":
-        raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     if url == b"*" and method == "OPTIONS":
         return url
     whole = _ABSOLUTE_URL_PATTERN.fullmatch(url)
