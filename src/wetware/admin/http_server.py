@@ -6,6 +6,7 @@ Invariants:
 2. The requests of one connection are handled in order, one at a time.
 3. After an internal error, the client gets a plain 500. Only the log has the details.
 4. A new connection is always served. At the limit, an older one is closed to make space.
+5. A head is validated as in `serving/`, and an offer to upgrade is ignored.
 """
 
 from __future__ import annotations
@@ -13,15 +14,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Self
-from urllib.parse import unquote
 
 import h11
 
 from wetware.cluster.net.addresses import is_loopback
 from wetware.pool.relay import start_servers
+from wetware.serving.core.request_head import RefusedError, read_head
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -150,10 +153,11 @@ class HttpServer:
         while True:
             try:
                 async with asyncio.timeout(TIMEOUT_SECONDS):
-                    request = await _read_request(http, reader)
+                    request = await _read_request(http, reader, writer)
             except h11.RemoteProtocolError as error:
                 text = f"{error}\n".encode()
-                await _send_response(http, writer, Response(error.error_status_hint, text))
+                refusal = Response(error.error_status_hint, text, headers={"connection": "close"})
+                await _send_response(http, writer, refusal)
                 return
             if request is None:
                 return
@@ -174,19 +178,23 @@ class HttpServer:
             await asyncio.sleep(0)  # pipelined requests never wait, so they would hold up the event loop
 
 
-async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> Request | None:
+async def _read_request(
+    http: h11.Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> Request | None:
     """Read the next request, or return None if the client has closed the connection.
 
     Raises `h11.RemoteProtocolError`.
     """
-    head: h11.Request | None = None
+    head: Request | None = None
     body = b""
     while True:
         event = http.next_event()
         if event is h11.NEED_DATA:
+            if http.they_are_waiting_for_100_continue:
+                writer.write(http.send(h11.InformationalResponse(status_code=100, headers=[])) or b"")
             http.receive_data(await reader.read(_READ_CHUNK_BYTES))
         elif isinstance(event, h11.Request):
-            head = event
+            head = _request_without_body(event)
         elif isinstance(event, h11.Data):
             body += event.data
             if len(body) > MAX_BODY_BYTES:
@@ -194,11 +202,25 @@ async def _read_request(http: h11.Connection, reader: asyncio.StreamReader) -> R
                     f"the request body is too large (maximum {MAX_BODY_BYTES} bytes)", error_status_hint=413
                 )
         elif isinstance(event, h11.EndOfMessage) and head is not None:
-            path, _, query = head.target.decode("latin-1").partition("?")
-            headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in head.headers}
-            return Request(head.method.decode("latin-1"), unquote(path), query, headers, body)
+            return replace(head, body=body)
         else:
             return None
+
+
+def _request_without_body(head: h11.Request) -> Request:
+    """Validate a head. Raises `h11.RemoteProtocolError`."""
+    method = head.method.decode("ascii")
+    pairs = list(head.headers)
+    try:
+        path, _, query, _, chunked, _ = read_head(
+            method, head.target, head.http_version.decode("ascii"), pairs, max_headers=math.inf
+        )
+    except RefusedError as error:
+        raise h11.RemoteProtocolError(error.message, error_status_hint=error.status) from None
+    headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in pairs}
+    if chunked and "content-length" in headers:  # h11 accepts this, but a proxy may have used the length
+        raise h11.RemoteProtocolError("the request has Content-Length and Transfer-Encoding: send one")
+    return Request(method, path, query.decode("latin-1"), headers, body=b"")
 
 
 async def _send_response(
@@ -212,6 +234,9 @@ async def _send_response(
         "cache-control": "no-store",
         **response.headers,
     }
+    if response.status in (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED):
+        del headers["content-length"]
+        with_body = False
     events: list[h11.Event] = [h11.Response(status_code=response.status, headers=list(headers.items()))]
     if with_body:
         events.append(h11.Data(data=response.body))
