@@ -34,6 +34,20 @@ def test_application_gets_its_own_credentials_but_none_of_the_gateway():
             assert inward(dict.fromkeys([*own, "e2b-traffic-access-token", "other"], value)) == inward({})
 
 
+def test_headers_that_connection_names_pass_in_neither_direction():
+    assert inward({"connection": "close,\tX-Hop", "x-hop": "1", "http2-settings": "AAMA"}) == inward({})
+    named = (b"Connection", b"X-A"), (b"connection", b"x-b , close"), (b"x-a", b"1"), (b"X-B", b"1")
+    assert outward(*named) == outward()
+
+
+def test_connection_cannot_remove_a_header_that_the_gateway_sets_or_relies_on():
+    needed = {"host": "a", "x-forwarded-for": "10.0.0.1", "x-forwarded-proto": "https"}
+    assert inward({"connection": ", ".join(needed), **needed}, behind_proxy=True) == needed
+    length = b"content-length", b"1"
+    naming = b"connection", b"content-length, cache-control, x-accel-buffering"
+    assert outward(naming, length, is_private=True) == outward(length, is_private=True)
+
+
 def test_only_a_proxy_can_state_the_address_of_a_visitor():
     claimed = {"x-forwarded-for": "10.0.0.1", "x-forwarded-proto": "https"}
     others = dict.fromkeys(["x-forwarded-host", "x_forwarded_for", "forwarded", "x-real-ip"], "10.0.0.2")

@@ -240,13 +240,14 @@ async def test_websocket_passes_both_ways_and_no_other_upgrade_hides_a_request(g
         writer.write(content)
         assert await reader.readexactly(len(content)) == content
     await until(lambda: not visits(gateway.server))
-    for lines, expected in (
-        (UPGRADE, b"200"),
-        (("connection: upgrade", "upgrade: h2c", "content-length: 9"), b"400"),
-    ):
-        async with raw(gateway.server, site, "/", *lines) as (reader, _):
+    hidden = b"GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n"
+    offer = "connection: upgrade, close", "upgrade: h2c", f"content-length: {len(hidden)}"
+    for lines, body in (UPGRADE, b""), (offer, hidden):
+        async with raw(gateway.server, site, "/", *lines, body=hidden) as (reader, _):
             seen = await rest_of(reader)
-        assert (seen.split()[1], b"connection: close" in seen.partition(b"\r\n\r\n")[0]) == (expected, True)
+        assert (seen.split()[1], b"connection: close" in seen.partition(b"\r\n\r\n")[0]) == (b"200", True)
+        assert hashlib.md5(body).hexdigest().encode() in seen
+        assert (seen.count(b"HTTP/1.1 200"), b"h2c" in seen) == (1, False)
 
 
 async def test_port_is_private_and_its_token_opens_nothing_else(gateway, site):

@@ -6,6 +6,9 @@
 (`tokens/`). `spreading.py` spreads the calls over the nodes. `errors.py` chooses an error's status, and
 `access_log.py` logs the request.
 
+`connection.py` adds limits to uvicorn's connections. It validates heads and declines upgrades with the code
+of `serving/`. `unchunked.py` sends streams to HTTP/1.0 clients.
+
 `app.py` lists the protocols behind the guard:
 
 - `e2b/` is E2B's API, `own_api.py` has the routes under `/v1`, and `mcp_route.py` serves MCP.

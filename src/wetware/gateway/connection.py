@@ -1,17 +1,27 @@
-"""The limits on a connection that uvicorn lacks. They apply before any token is checked."""
+"""The limits and the rules of HTTP that uvicorn lacks. They apply before any token is checked.
+
+Tests: `tests/gateway/test_gateway_guard.py` and `test_http_conformance.py`.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import json
+import math
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
+import httptools
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from wetware.errors import RemoteError
+from wetware.gateway.unchunked import UnchunkedResponse
+from wetware.serving.core.declined_upgrade import DeclinedUpgrade
+from wetware.serving.core.request_head import RefusedError, read_head
+from wetware.serving.reset import reset_connection
+from wetware.serving.websocket import wants_websocket
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -55,7 +65,10 @@ class _LimitedConnection(HttpToolsProtocol):
     idle: ClassVar[dict[_LimitedConnection, asyncio.TimerHandle]]  # without a request; the oldest is first
     _head_bytes = 0
     _discardable_bytes = 0
-    _expects_body = False
+    _expects_body = False  # while true, the parser's headers are trailers, or those of a synthetic head
+    _declined: DeclinedUpgrade | None = None  # from its head until the parser has stopped
+    _unchunked: UnchunkedResponse | None = None
+    wants_websocket = False
     raw_input: asyncio.StreamReader | None = None  # once it no longer speaks HTTP
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
@@ -88,15 +101,39 @@ class _LimitedConnection(HttpToolsProtocol):
                 self.abort()
                 return
         self._head_bytes += len(data)
-        super().data_received(data)
+        self._parse(data)
         if self._head_bytes > MAX_HEAD_BYTES:  # the parser buffers headers and trailers without a limit
             self._refuse_head()
+
+    def _parse(self, data: bytes) -> None:
+        """Parse as uvicorn does, but continue after a request that offers an upgrade."""
+        self._unset_keepalive_if_required()
+        while data:
+            try:
+                self.parser.feed_data(data)
+            except httptools.HttpParserError:
+                self._refuse(HTTPStatus.BAD_REQUEST, "the request is malformed: use HTTP/1.1")
+            except httptools.HttpParserUpgrade as upgrade:
+                declined = self._declined
+                assert declined is not None
+                self._declined = None
+                self.parser = declined.resume(self)
+                self.parser.set_dangerous_leniencies(lenient_data_after_close=True)  # ignore it, like uvicorn
+                data = data[upgrade.args[0] :]
+                continue
+            return
+
+    def on_message_begin(self) -> None:
+        if not self._expects_body:
+            super().on_message_begin()
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if not self._expects_body:  # uvicorn would add a trailer to the headers, behind those of a proxy
             super().on_header(name, value)
 
     def on_headers_complete(self) -> None:
+        if self._expects_body:
+            return
         self._head_bytes = 0
         if len(self.url) + sum(len(name) + len(value) for name, value in self.headers) > MAX_HEAD_BYTES:
             self._refuse_head()
@@ -106,6 +143,11 @@ class _LimitedConnection(HttpToolsProtocol):
         if self not in self.idle or self.transport.get_write_buffer_size() > _MAX_UNSENT_BYTES:
             self.abort()
             raise RemoteError("pipelined requests are not supported")
+        try:
+            self._read_head()
+        except RefusedError as error:
+            self._refuse(HTTPStatus(error.status), error.message)
+            raise
         self._stop_timer()
         super().on_headers_complete()
         self._expects_body = True
@@ -113,7 +155,24 @@ class _LimitedConnection(HttpToolsProtocol):
             max(self.settings.max_body, self.settings.max_upload) + _DISCARD_MARGIN_BYTES
         )
 
+    def _read_head(self) -> None:
+        """Validate the head, and decide on an upgrade that it offers. Raises `RefusedError`."""
+        method = self.parser.get_method().decode("ascii")
+        version = self.parser.get_http_version()
+        _, path, query, length, chunked, self.expect_100_continue = read_head(
+            method, self.url, version, self.headers, max_headers=math.inf
+        )
+        self.url = path + (query and b"?" + query)  # the host of an absolute target is in `Host` now
+        self.wants_websocket = False
+        if self.parser.should_upgrade():
+            may_switch = (method, version) == ("GET", "1.1") and not (length or chunked)
+            self.wants_websocket = may_switch and wants_websocket(self.headers)
+            keep = self.parser.should_keep_alive() and not self.wants_websocket
+            self._declined = DeclinedUpgrade(length=length, chunked=chunked, keep=keep)
+
     def on_message_complete(self) -> None:
+        if self._declined is not None:  # the body is still to be read
+            return
         if self._is_discarding and not self.cycle.keep_alive:
             self.transport.close()
         self._expects_body = False
@@ -123,6 +182,11 @@ class _LimitedConnection(HttpToolsProtocol):
     def _is_discarding(self) -> bool:
         """Whether the body of an answered request is still arriving. The connection counts as idle."""
         return self._expects_body and self.cycle.response_complete
+
+    @property
+    def _ends_with_connection(self) -> bool:
+        """Whether the client takes a regular close for the end of the response."""
+        return self._unchunked is not None and self._unchunked.until_close
 
     def _close_after_body(self) -> None:
         """Close, but not with unread input: the client would get a reset instead of the response."""
@@ -135,16 +199,22 @@ class _LimitedConnection(HttpToolsProtocol):
     def _start_asgi_task(self, cycle: RequestResponseCycle, app: ASGI3Application) -> None:
         async def answer(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:
             try:
-                await app(scope, receive, send)
+                await app(scope, receive, send if self._unchunked is None else self._unchunked.send)
             finally:
                 del cast("dict[str, object]", scope)[_CLIENT_KEY]  # it forms a reference cycle
                 # The transport is closed next, which would wait forever for a client that does not read.
                 if not cycle.response_complete and self in self.connections:
                     self._start_timer(KEEP_ALIVE_SECONDS)
+                    if self._ends_with_connection:
+                        self.abort()
 
-        client = cast("dict[str, object]", cycle.scope)[_CLIENT_KEY] = Client(self, cycle)
-        if client.wants_upgrade:  # the parser would take its body for the next request
+        cast("dict[str, object]", cycle.scope)[_CLIENT_KEY] = Client(self, cycle)
+        if (
+            self.wants_websocket
+        ):  # even if it is declined, frames may follow, which must not count as requests
             cycle.keep_alive = False
+        if cycle.scope["http_version"] == "1.0":
+            self._unchunked = UnchunkedResponse(cycle)
         cycle.transport = cast("asyncio.Transport", _WithClose(self.transport, self._close_after_body))
         super()._start_asgi_task(cycle, answer)
 
@@ -156,13 +226,13 @@ class _LimitedConnection(HttpToolsProtocol):
         super().on_response_complete()
         self._start_timer(KEEP_ALIVE_SECONDS)  # uvicorn's own timer stops at the first byte that arrives
 
-    def send_400_response(self, msg: str) -> None:  # noqa: ARG002 - uvicorn's signature
-        self._refuse(HTTPStatus.BAD_REQUEST, "the request is malformed: use HTTP/1.1")
-
     def abort(self) -> None:
         self._stop_timer()
         self.connections.discard(self)
-        self.transport.abort()
+        if self._ends_with_connection:
+            reset_connection(self.transport)
+        else:
+            self.transport.abort()
 
     def _start_timer(self, seconds: float) -> None:
         self._stop_timer()
@@ -185,6 +255,8 @@ class _LimitedConnection(HttpToolsProtocol):
     def _refuse(self, status: HTTPStatus, message: str) -> None:
         if self._is_discarding:  # the request has its response
             self.transport.close()
+        elif self.cycle is not None and self.cycle.response_started and not self.cycle.response_complete:
+            self.abort()  # or the refusal would become a part of that response
         elif not self.transport.is_closing():
             body = json.dumps({"code": status, "message": message})
             head = f"content-type: application/json\r\ncontent-length: {len(body)}\r\nconnection: close"
@@ -196,11 +268,11 @@ class Client:
     """The connection of one request, for a route that passes on a sandbox's response.
 
     Attributes:
-        wants_upgrade: whether the request asks for another protocol.
+        wants_websocket: whether the request is the handshake of a WebSocket.
     """
 
     def __init__(self, connection: _LimitedConnection, cycle: RequestResponseCycle) -> None:
-        self.wants_upgrade = connection.parser.should_upgrade()
+        self.wants_websocket = connection.wants_websocket
         self._connection = connection
         self._cycle = cycle
 

@@ -34,6 +34,7 @@ class Exchange:
         self._receive = receive
         self._send = send
         self._body: bytes | None = None
+        self._is_head = False
         self._is_complete = False
         self._is_over = asyncio.Event()
         self._error: WetwareError | None = None
@@ -49,6 +50,7 @@ class Exchange:
         turn: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         """After `turn`, read a body of at most `max_bytes` within `seconds`, and pass it on to `app`."""
+        self._is_head = scope["method"] == "HEAD"
         try:
             async with self._limit:
                 if turn is not None:
@@ -110,8 +112,14 @@ class Exchange:
         if message["type"] == "wetware.upgrade":  # the route writes to the connection itself from now on
             self.status = message["status"]
             return
+        if self._is_head and self._is_complete:
+            return
         if message["type"] == "http.response.start":
             self.status = message["status"]
+            if self._is_head:  # the client may send its next request at once, which would count as pipelined
+                await self._send(message)
+                message = {"type": "http.response.body"}
+                self._is_complete = True
         elif not message.get("more_body"):
             self._is_complete = True
         await self._send(message)

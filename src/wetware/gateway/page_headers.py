@@ -5,6 +5,7 @@ Invariants:
 1. The application sees no credential of the gateway, and no address that a visitor has claimed.
 2. It decides nothing about the visitor's connection, which a proxy can reuse for another account.
 3. It cannot set or clear the cookies of its neighbours, or give orders to a proxy.
+4. Headers that `Connection` names do not pass, except `Host` and those that the gateway sets.
 
 Tests: `tests/gateway/test_page_headers.py`.
 """
@@ -32,7 +33,7 @@ _PER_HOP: Final = frozenset(
 )
 _NOT_INWARD: Final = _PER_HOP | {
     *(b"content-length", b"expect", b"proxy-authorization", b"e2b-traffic-access-token"),
-    *(b"forwarded", b"x-real-ip"),
+    *(b"forwarded", b"x-real-ip", b"http2-settings"),
 }
 _NOT_OUTWARD: Final = _PER_HOP | {b"alt-svc", b"clear-site-data", b"set-cookie2"}
 _PROXY_ORDERS: Final = b"x-accel-", b"x-sendfile", b"x-lighttpd-", b"x-reproxy-"
@@ -50,15 +51,22 @@ def inward_headers(scope: Scope, *, behind_proxy: bool) -> Headers:
         b"x-forwarded-proto": scope["scheme"].encode(),
     }
     headers: Headers = []
+    per_hop = _named_by_connection(scope["headers"]) - {b"host"}
     for name, value in scope["headers"]:
         if _has_credential(value):
             continue
         standard = name.replace(b"_", b"-")  # WSGI does not tell them apart
         if behind_proxy and name in forwarded:
             forwarded[name] = value
-        elif standard not in _NOT_INWARD and not standard.startswith(b"x-forwarded-"):
+        elif standard not in _NOT_INWARD and name not in per_hop and not standard.startswith(b"x-forwarded-"):
             headers.append((name, value))
     return [*headers, *forwarded.items()]
+
+
+def _named_by_connection(headers: Headers) -> set[bytes]:
+    """Return the names of the headers that are meant only for this connection (RFC 9110, 7.6.1)."""
+    options = b",".join(value for name, value in headers if name.lower() == b"connection")
+    return {option.strip() for option in options.lower().split(b",")}
 
 
 def _has_credential(value: bytes) -> bool:
@@ -78,6 +86,7 @@ def outward_headers(received: Headers, *, has_length: bool, is_private: bool) ->
     """
     headers: Headers = []
     lengths, codings = [], []
+    dropped = _NOT_OUTWARD | _named_by_connection(received)
     for given, value in received:
         name = given.lower()
         if not _NAME.fullmatch(name) or _CONTROL.search(value):
@@ -86,7 +95,7 @@ def outward_headers(received: Headers, *, has_length: bool, is_private: bool) ->
             lengths.append(value)
         elif name == b"transfer-encoding":
             codings.append(value.lower())
-        elif name not in _NOT_OUTWARD and not name.startswith(_PROXY_ORDERS):
+        elif name not in dropped and not name.startswith(_PROXY_ORDERS):
             headers.append((name, _COOKIE_DOMAIN.sub(b"", value) if name == b"set-cookie" else value))
     if (
         len(lengths + codings) > 1

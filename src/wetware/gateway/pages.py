@@ -116,11 +116,8 @@ class _Visit:
     def _request_head(self, body: bytes) -> tuple[bytes, bool]:
         """Return the head of the request to the application, and whether it asks for a WebSocket."""
         scope, given = self._scope, dict(self._scope["headers"])
-        has_body = b"transfer-encoding" in given or given.get(b"content-length", b"").strip(b"0")
-        if self._client.wants_upgrade and (has_body or scope["method"] == "CONNECT"):  # the parser skips it
-            raise HttpError(400, "CONNECT, and Upgrade with a body, are not supported: use plain HTTP/1.1")
         headers = inward_headers(scope, behind_proxy=self._caller.settings.behind_proxy)
-        is_socket = self._client.wants_upgrade and given.get(b"upgrade", b"").lower() == b"websocket"
+        is_socket = self._client.wants_websocket
         headers += UPGRADE if is_socket else [(b"connection", b"close")]
         if body or b"content-length" in given or b"transfer-encoding" in given:
             headers.append((b"content-length", b"%d" % len(body)))
