@@ -250,6 +250,13 @@ async def test_websocket_passes_both_ways_and_no_other_upgrade_hides_a_request(g
         assert (seen.count(b"HTTP/1.1 200"), b"h2c" in seen) == (1, False)
 
 
+async def test_malformed_input_adds_no_refusal_to_a_response_that_has_begun(gateway, site):
+    async with raw(gateway.server, site, "/hold") as (reader, writer):
+        await reader.readuntil(b"first\r\n")
+        writer.write(b"nonsense\r\n")
+        assert await rest_of(reader) == b""
+
+
 async def test_port_is_private_and_its_token_opens_nothing_else(gateway, site):
     token = await gateway.admin.create_token("brief", gateway.account)
     box = await create(gateway, "default", server=SCRIPTED, headers={"x-api-key": token.secret})

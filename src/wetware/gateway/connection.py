@@ -184,6 +184,12 @@ class _LimitedConnection(HttpToolsProtocol):
         return self._expects_body and self.cycle.response_complete
 
     @property
+    def _is_responding(self) -> bool:
+        """Whether a response has begun, and is not complete."""
+        cycle = cast("RequestResponseCycle | None", self.cycle)
+        return cycle is not None and cycle.response_started and not cycle.response_complete
+
+    @property
     def _ends_with_connection(self) -> bool:
         """Whether the client takes a regular close for the end of the response."""
         return self._unchunked is not None and self._unchunked.until_close
@@ -255,7 +261,7 @@ class _LimitedConnection(HttpToolsProtocol):
     def _refuse(self, status: HTTPStatus, message: str) -> None:
         if self._is_discarding:  # the request has its response
             self.transport.close()
-        elif self.cycle is not None and self.cycle.response_started and not self.cycle.response_complete:
+        elif self._is_responding:
             self.abort()  # or the refusal would become a part of that response
         elif not self.transport.is_closing():
             body = json.dumps({"code": status, "message": message})
