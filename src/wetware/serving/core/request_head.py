@@ -44,6 +44,8 @@ ROUTE_CHECK_STATUS: Final = 202
 
 _HOST_PATTERN: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
 _ABSOLUTE_URL_PATTERN: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
+_FRAGMENT_MARK: Final = ord("#")
+"""A number, because `in` finds one in bytes much faster than it finds other bytes."""
 _INSPECTED_HEADERS: Final = frozenset(
     {b"host", b"content-length", b"transfer-encoding", b"expect", ROUTE_HEADER}
 )
@@ -121,7 +123,7 @@ def read_head(
         headers[:] = [pair for pair in headers if pair[0] != ROUTE_HEADER]
     if hosts != 1 and (hosts or version != "1.0"):
         raise RefusedError(400, "a request must have exactly one Host header")
-    if b"#" in url:
+    if _FRAGMENT_MARK in url:
         raise RefusedError(400, "the request target must not contain a fragment")
     raw_path, _, query = (url if url.startswith(b"/") else _path_and_query(method, url, headers)).partition(
         b"?"
