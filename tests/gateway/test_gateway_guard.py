@@ -260,7 +260,7 @@ async def test_request_of_a_client_that_has_not_read_its_responses_ends_the_conn
     connections = gateway.server._server.server_state.connections
     reader, writer = await asyncio.open_connection("127.0.0.1", gateway.server.address.port)
     with contextlib.closing(writer):
-        writer.write(request := b"GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n")
+        writer.write(request := b"GET /health HTTP/1.1\r\n\r\n")
         await reader.readuntil(b"}")
         writer.transport.pause_reading()
         [connection] = connections

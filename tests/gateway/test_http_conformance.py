@@ -170,11 +170,16 @@ CASES = {
 OFFERS = {"plain": (), "h2c": ("connection: Upgrade, HTTP2-Settings", "upgrade: h2c", "http2-settings: AAMA")}
 
 
+async def endless():
+    yield b"first part"
+    await asyncio.Future()
+
+
 async def route(request):
     name = request.path_params["name"]
     body = await request.body()
-    if name == "stream":
-        return responses.StreamingResponse([body])
+    if name in ("stream", "endless"):
+        return responses.StreamingResponse([body] if name == "stream" else endless())
     return responses.Response(status_code=int(name)) if name.isdigit() else responses.Response(body)
 
 
@@ -285,6 +290,22 @@ async def test_server_follows_the_rfcs_with_and_without_an_offer_to_upgrade(serv
         if case.statuses[0] < 400:  # a refusal may become a reset if input follows it
             await check(case, servers[server], offer, apart=True)
     assert not caplog.text
+
+
+@pytest.mark.parametrize("rest", ["", " HTTP/1.0", " HTTP/1.1", " HTTP/1.1\r\nhost: ::1:80"])
+async def test_gateway_answers_a_health_check_without_a_valid_host(servers, rest):
+    async with connected(servers["gateway"]) as (reader, writer):
+        writer.write(f"GET /health{rest}\r\n\r\n".encode())
+        assert (await read_response(reader, "GET"))[0] == 200
+
+
+async def test_stream_that_a_half_close_cuts_never_looks_complete(servers):
+    async with connected(servers["gateway"]) as (reader, writer):
+        writer.write(head_of(Case(line="POST /endless HTTP/1.0"), servers["gateway"]))
+        await reader.readuntil(b"first part")
+        writer.write_eof()
+        with pytest.raises(ConnectionResetError):
+            await reader.read()
 
 
 @pytest.mark.parametrize("version", ["1.0", "1.1"])

@@ -84,6 +84,13 @@ async def shake_hands():
     return results
 
 
+async def test_handshake_works_while_the_interpreter_exits(monkeypatch):
+    monkeypatch.setattr(threading.main_thread(), "is_alive", lambda: False)
+    monkeypatch.setattr("concurrent.futures.thread._shutdown", True)
+    assert not any(isinstance(each, Exception) for each in await shake_hands())
+    assert await tls_work.TlsWork().in_thread(lambda: "done") == "done"
+
+
 async def test_listener_bounds_a_peers_handshake_and_processes_it_off_the_loop(threads, monkeypatch):
     assert not any(isinstance(each, Exception) for each in await shake_hands())
     assert threads[False]

@@ -91,6 +91,10 @@ class _LimitedConnection(HttpToolsProtocol):
         if self.cycle is not None:
             self.cycle.transport = self.transport  # the wrapper forms a reference cycle
 
+    def eof_received(self) -> None:
+        if self._ends_with_connection and self._is_responding:  # a regular close would look like its end
+            self.abort()
+
     def data_received(self, data: bytes) -> None:
         if self.raw_input is not None:
             self.raw_input.feed_data(data)
@@ -146,8 +150,11 @@ class _LimitedConnection(HttpToolsProtocol):
         try:
             self._read_head()
         except RefusedError as error:
-            self._refuse(HTTPStatus(error.status), error.message)
-            raise
+            if not self._is_plain_health_check():
+                self._refuse(HTTPStatus(error.status), error.message)
+                raise
+            self.headers[:] = [pair for pair in self.headers if pair[0] != b"host"]
+            self.wants_websocket = False
         self._stop_timer()
         super().on_headers_complete()
         self._expects_body = True
@@ -169,6 +176,15 @@ class _LimitedConnection(HttpToolsProtocol):
             self.wants_websocket = may_switch and wants_websocket(self.headers)
             keep = self.parser.should_keep_alive() and not self.wants_websocket
             self._declined = DeclinedUpgrade(length=length, chunked=chunked, keep=keep)
+
+    def _is_plain_health_check(self) -> bool:
+        """Return whether the head is that of a probe, which may have any `Host` and version, or none."""
+        return (
+            self.parser.get_method() in (b"GET", b"HEAD")
+            and self.url.partition(b"?")[0] == b"/health"
+            and not self.parser.should_upgrade()
+            and not any(name in (b"content-length", b"transfer-encoding") for name, _ in self.headers)
+        )
 
     def on_message_complete(self) -> None:
         if self._declined is not None:  # the body is still to be read

@@ -20,6 +20,7 @@ import os
 import ssl
 import sys
 import tempfile
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final
 
@@ -97,6 +98,8 @@ class Tls:
 
     async def run_step(self, step: Callable[[], bool], _received: int, *, server: bool) -> bool:
         """Run a step of a handshake in a thread (`TlsTransport.handshake`)."""
+        if not threading.main_thread().is_alive():  # as in `atexit`, where executors refuse all work
+            return step()
         try:
             running = asyncio.get_running_loop().run_in_executor(self._threads[server], step)
         except RuntimeError as error:  # the system has refused the thread

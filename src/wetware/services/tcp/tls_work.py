@@ -10,8 +10,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import threading
 import time
 import weakref
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.steps import Place
@@ -99,7 +101,7 @@ class TlsWork:
             await place.wait()
             try:
                 # Otherwise, a guest could occupy every thread for free by closing its sockets.
-                return await uninterrupted(asyncio.to_thread(timed))
+                return await uninterrupted(_in_own_thread(timed))
             finally:
                 self.on_cpu(sum(spent))
 
@@ -130,6 +132,17 @@ class _CallsOf(Hook):
 
     def resolved(self) -> Hook:
         return self._hook.resolved()
+
+
+async def _in_own_thread(compute: Callable[[], _T]) -> _T:
+    """In the loop's few threads, a few accounts' slow servers would hold up the whole node."""
+    if not threading.main_thread().is_alive():  # as in `atexit`, where executors refuse all work
+        return compute()
+    thread = ThreadPoolExecutor(1, "wetware-tls")
+    try:
+        return await asyncio.get_running_loop().run_in_executor(thread, compute)
+    finally:
+        thread.shutdown(wait=False)
 
 
 @contextlib.contextmanager

@@ -42,7 +42,10 @@ ROUTE_CHECK_PATH: Final = b"/.well-known/wetware-route"
 ROUTE_CHECK_STATUS: Final = 202
 """Confirms the route. Some other server at the address might respond to any path with 200."""
 
-_HOST_PATTERN: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
+_MAX_CACHED_HOST_BYTES: Final = 300
+_HOST_PATTERN: Final = re.compile(
+    rb"(?:\[[0-9A-Fa-fv:.]+(?:%[\w.-]+)?\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII
+)
 _ABSOLUTE_URL_PATTERN: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
 _FRAGMENT_MARK: Final = ord("#")
 """A number, because `in` finds one in bytes much faster than it finds other bytes."""
@@ -132,8 +135,14 @@ def read_head(
     return unquote(path) if "%" in path else path, raw_path, query, length, chunked, expects
 
 
-@lru_cache(maxsize=1024)
 def _is_host(text: bytes) -> bool:
+    if len(text) > _MAX_CACHED_HOST_BYTES:  # or a stranger could fill the cache with 64 MiB
+        return _HOST_PATTERN.fullmatch(text) is not None
+    return _is_short_host(text)
+
+
+@lru_cache(maxsize=1024)
+def _is_short_host(text: bytes) -> bool:
     return _HOST_PATTERN.fullmatch(text) is not None
 
 
