@@ -333,3 +333,61 @@ await subscribe(lambda *each: got.extend(each))
     first, second = caplog.messages
     assert f"{subscribe.__qualname__} has sent" in first
     assert f"{scan.__qualname__} has sent" in second
+
+
+class Feed(Generic[T]):
+    def __init__(self, value):
+        self._value = value
+
+    async def each(self, take: Callable[[T], Awaitable[None]] | None):
+        await take(self._value)
+
+    async def batch(self, take: Callable[[list[T]], Awaitable[None]]):
+        await take([self._value])
+
+    async def stream(self, take: Callable[[AsyncIterator[T]], Awaitable[None]]):
+        await take(each for each in [self._value])
+
+    async def local(self, take: Callable[..., Awaitable[None]]):
+        def rows() -> Iterator[T]:
+            yield self._value
+
+        await take(rows())
+
+
+class Paged(Feed[list[T]]): ...
+
+
+class PublicFeed(Feed[Public]): ...
+
+
+def fed(function, *, typed=False):
+    got = []
+
+    async def take(item: wetware.Stream | object):
+        got.append([each async for each in item] if isinstance(item, wetware.Stream) else item)
+
+    async def main():
+        await Proxy(exported(function), typed=typed)(take)
+
+    asyncio.run(main())
+    return repr(got)
+
+
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize("method", ["each", "batch", "stream", "local"])
+@pytest.mark.parametrize("feed", [PublicFeed(ADA), Feed[Public](ROW), Paged[Public]([ADA])])
+def test_callback_of_a_generic_base_gets_the_declared_fields(feed, method, typed, caplog):
+    for function in getattr(feed, method), partial(getattr(feed, method)):
+        got = fed(function, typed=typed)
+        assert "ada" in got
+        assert "CANARY" not in got
+    assert "CANARY" in fed(getattr(Feed[User](ADA), method), typed=typed)
+    assert caplog.messages == []
+
+
+@pytest.mark.parametrize("value", [("ada", "CANARY")])
+def test_value_that_does_not_fit_a_generic_callback_is_sent_with_a_warning(value, caplog, monkeypatch):
+    monkeypatch.setattr("wetware.spawn.calls.undeclared_data._warned", set())
+    assert "CANARY" in fed(PublicFeed(value).each)
+    assert "Feed.each has sent" in only_warning(caplog)

@@ -252,7 +252,12 @@ def _build_proxy(arrival: Arrival) -> Proxy:
     made = Proxy(arrival.capability)
     made._conventions = arrival.conventions  # noqa: SLF001 - of this file
     if arrival.conventions.receiver and arrival.hints and isinstance(arrival.hints[0], list):
-        made._parameters = arrival.hints[0]  # noqa: SLF001 - as above
+        hints = arrival.hints[0]
+        if (method := arrival.conventions.method) is not None:
+            from wetware.spawn.calls.inherited_hints import hint_in_method  # most classes have no base
+
+            hints = [hint_in_method(each, *method) for each in hints]
+        made._parameters = hints  # noqa: SLF001 - as above
     return made
 
 
@@ -325,7 +330,7 @@ def _as_argument(value: object, conventions: Conventions) -> object:
     if isinstance(value, GENERATOR_TYPES):
         from wetware.spawn.calls.inherited_hints import hint_of_generator  # most calls have none
 
-        return exported_generator(value, hint_of_generator(value), conventions.errors)
+        return exported_generator(value, hint_of_generator(value, conventions), conventions.errors)
     is_function = inspect.isfunction(value) or inspect.ismethod(value) or inspect.isbuiltin(value)
     return exported(value, errors=conventions.errors) if is_function or isinstance(value, partial) else value
 

@@ -90,6 +90,7 @@ class Conventions(NamedTuple):
         offers_types: Whether a call without `typed` offers its types to an actor (`offered_types.py`).
         secret: For an actor's creator, the number that identifies it to that actor (`actor_role.py`).
         receiver: The name of the function that has got the handle as an argument, for its warning.
+        method: That function and its class, which gives the type variables in its hints their values.
     """
 
     typed: Typed = None
@@ -101,6 +102,7 @@ class Conventions(NamedTuple):
     offers_types: bool = False
     secret: int = 0
     receiver: str = ""
+    method: tuple[object, object] | None = None
 
 
 class Arrival(NamedTuple):

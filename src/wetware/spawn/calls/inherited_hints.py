@@ -1,4 +1,4 @@
-"""Finds the return annotation that a method gets from its class, or a generator from its function."""
+"""Finds the hints that a method gets from its class, or a generator from its function."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from wetware.spawn.calls.typed import annotated_function, result_hint_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["hint_of_generator", "inherited_hint"]
+    from wetware.spawn.calls.handles import Conventions
+
+__all__ = ["hint_in_method", "hint_of_generator", "inherited_hint"]
 
 
 def _bases_of(alias: object) -> Iterator[object]:
@@ -38,6 +40,16 @@ def _filled_in(hint: object, alias: object) -> object:
     return specialised(hint, class_of(alias)[arguments]) if arguments else hint  # type: ignore[index]
 
 
+def hint_in_method(hint: object, function: object, alias: object) -> object:
+    """Replace the type variables that a method's hint has from the class that defines the method."""
+    with suppress(Exception):  # a hint can be any object, and must not fail the call
+        for base in _bases_of(alias):
+            members = vars(class_of(base)).values() if get_origin(base) else ()
+            if any(getattr(each, "__func__", each) is function for each in members):
+                return _filled_in(hint, base)
+    return hint
+
+
 @lru_cache(1024)
 def inherited_hint(function: object, alias: object, own: ResultHint) -> ResultHint:
     """Return the hint of a method of a class, such as `Users` or `Repository[User]`; by default its `own`."""
@@ -56,7 +68,7 @@ def inherited_hint(function: object, alias: object, own: ResultHint) -> ResultHi
     return own
 
 
-def hint_of_generator(generator: object) -> ResultHint | None:
+def hint_of_generator(generator: object, conventions: Conventions) -> ResultHint | None:
     """Return the hint of the function that has made a generator, or None if the generator has ended."""
     frame = getattr(generator, "gi_frame", None) or getattr(generator, "ag_frame", None)
     # A generator refers to its function, but has no attribute for it.
@@ -65,5 +77,9 @@ def hint_of_generator(generator: object) -> ResultHint | None:
             first = frame.f_locals.get(frame.f_code.co_varnames[0]) if frame.f_code.co_argcount else None
             with suppress(Exception):  # a hint can be any object, and must not fail the call
                 found = result_hint_of(function if first is None else MethodType(function, first))
-                return ResultHint(found.name, found.hint, found.module)
+                hint = found.hint
+                # Only a generator that is defined in the method shares its type variables.
+                if conventions.method and found.name.startswith(f"{conventions.receiver}.<locals>."):
+                    hint = hint_in_method(hint, *conventions.method)
+                return ResultHint(found.name, hint, found.module)
     return None

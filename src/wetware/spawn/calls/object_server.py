@@ -66,6 +66,7 @@ from wetware.spawn.calls.shielding import warn_of_cancellation
 from wetware.spawn.calls.typed import (
     are_exact_arguments,
     converting_arguments,
+    method_with_bases,
     name_of,
     result_hint_of,
     signature_and_hints,
@@ -314,7 +315,7 @@ class ExportedObject(HostObject_Server):
                     held is not None and (held.waiting or held.size > MAX_DECODED_BYTES)
                 )
                 if must_wait or len(arguments) > SMALL_BYTES or handles or (shapes and shapes != NO_SHAPES):
-                    conventions = partial(self._conventions, sender=sender, receiver=name_of(function))
+                    conventions = partial(self._conventions, sender=sender, receiver=function)
                     steps = reading_arguments(function, arguments, handles, conventions, shapes, sender)
                     (args, kwargs), size, is_typed = await self._read(steps, len(arguments), call, must_wait)
                 else:
@@ -438,7 +439,12 @@ class ExportedObject(HostObject_Server):
             timer.cancel()
 
     def _conventions(
-        self, *, is_typed: bool, offers_types: bool = False, sender: Sender | None = None, receiver: str = ""
+        self,
+        *,
+        is_typed: bool,
+        offers_types: bool = False,
+        sender: Sender | None = None,
+        receiver: object = None,
     ) -> Conventions:
         heritage = _Heritage(self.errors, self.threads, self._caller, self.stream_limits)
         return Conventions(
@@ -448,7 +454,8 @@ class ExportedObject(HostObject_Server):
             max_reply_bytes=sys.maxsize if IS_GUEST else MAX_ARGUMENT_BYTES,
             sender=sender,
             offers_types=offers_types,
-            receiver=receiver,
+            receiver="" if receiver is None else name_of(receiver),
+            method=method_with_bases(receiver),
         )
 
     async def _extended(

@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 
 __all__ = ["are_exact_arguments", "bind", "convert_value", "converting_arguments", "is_sent_converted"]
 __all__ += ["ConstraintError", "check_not_fixed", "declaration_of_partial", "has_constraints"]
-__all__ += ["name_of", "result_hint_of"]
+__all__ += ["method_with_bases", "name_of", "result_hint_of"]
 __all__ += ["annotated_function", "converting_each", "signature_and_hints", "with_built_size"]
 
 
@@ -226,23 +226,29 @@ def result_hint_of(function: object) -> ResultHint:
         own = ResultHint(name_of(annotated), hints.get("return", object), module, required)
         if is_cacheable:
             _results[key] = own
-    while isinstance(function, partial):
-        function = function.func
-    if callable(function) and not inspect.isroutine(function):
-        function = function.__call__  # an agent's tool may be any callable object
-    if not inspect.ismethod(function):
-        return own
-    holder = function.__self__
-    kind = holder if isinstance(holder, type) else type(holder)
     is_generic = isinstance(own.hint, typing.TypeVar) or bool(getattr(own.hint, "__parameters__", False))
-    if len(kind.__mro__) <= 2 or not (own.hint is object or is_generic):
+    if not (own.hint is object or is_generic) or (method := method_with_bases(function)) is None:
         return own
     from wetware.spawn.calls.inherited_hints import inherited_hint  # most granted classes have no base
 
     with contextlib.suppress(Exception):  # a class can have any attributes, and its call must not fail
-        alias = getattr(holder, "__dict__", {}).get("__orig_class__", kind)  # as from `Repository[User]()`
-        return inherited_hint(function.__func__, alias, own)
+        return inherited_hint(*method, own)
     return own
+
+
+def method_with_bases(function: object) -> tuple[object, object] | None:
+    """Return a method's function and its class, such as `Repository[User]`, if that class has a base."""
+    while isinstance(function, partial):
+        function = function.func
+    if callable(function) and not inspect.isroutine(function):
+        function = function.__call__  # an agent's tool may be any callable object
+    if inspect.ismethod(function):
+        holder = function.__self__
+        kind = holder if isinstance(holder, type) else type(holder)
+        if len(kind.__mro__) > 2:
+            with contextlib.suppress(Exception):  # an object can have any `__getattr__`
+                return function.__func__, getattr(holder, "__dict__", {}).get("__orig_class__", kind)
+    return None
 
 
 def name_of(function: object) -> str:
