@@ -386,8 +386,34 @@ def test_callback_of_a_generic_base_gets_the_declared_fields(feed, method, typed
     assert caplog.messages == []
 
 
-@pytest.mark.parametrize("value", [("ada", "CANARY")])
+@pytest.mark.parametrize("value", [("ada", "CANARY"), "CANARY"])
 def test_value_that_does_not_fit_a_generic_callback_is_sent_with_a_warning(value, caplog, monkeypatch):
     monkeypatch.setattr("wetware.spawn.calls.undeclared_data._warned", set())
     assert "CANARY" in fed(PublicFeed(value).each)
     assert "Feed.each has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize("hint", [None, "None", Public | None, PublicDict, list[str]])
+def test_scalar_that_its_hint_does_not_describe_is_sent_with_a_warning(hint, typed, caplog):
+    assert called(returning("CANARY", hint), typed=typed, times=2) == "CANARY"
+    assert "has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize(("value", "hint"), [(date(2027, 1, 2), None), (["CANARY"], list[None])])
+def test_none_describes_no_other_value(value, hint, caplog):
+    called(returning(value, hint))
+    assert "has sent" in only_warning(caplog)
+
+
+def test_tool_warns_of_a_scalar_too(caplog):
+    tools = Tools()
+    tools.define({"login": returning("CANARY", None)})
+    assert tools._start("login", [], {}) == "CANARY"
+    assert "has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", Named])
+def test_scalar_that_may_fit_gives_no_warning(hint, caplog):
+    assert [called(returning("a", hint)), called(returning(None, Public))] == ["a", None]
+    assert caplog.messages == []

@@ -337,9 +337,12 @@ def _as_argument(value: object, conventions: Conventions) -> object:
 
 def _for_callback(value: object, hint: object, conventions: Conventions) -> object:
     """Convert an argument of a callback like a result, by the hint of its parameter."""
-    if type(value) in SCALAR_TYPES or inspect.isroutine(value) or isinstance(value, partial):
+    if inspect.isroutine(value) or isinstance(value, partial):
         return value
     described = ResultHint(conventions.receiver, hint, "")
+    if type(value) in SCALAR_TYPES:
+        described.check_scalar(value)
+        return value
     if isinstance(value, GENERATOR_TYPES):
         # Unless the hint names the items, the generator's own annotation counts.
         return exported_generator(value, described, conventions.errors) if get_args(hint) else value

@@ -363,6 +363,8 @@ class ExportedObject(HostObject_Server):
                 result = await self._open_stream(result, result_hint_of(function))
             has_run = True
             if type(result) in _SCALAR_TYPES:
+                if result is not None and not IS_GUEST:
+                    result_hint_of(function).check_scalar(result)
                 if isinstance(result, _TEXT_TYPES) and len(result) > SMALL_BYTES:
                     await _wait_for_room(sender, len(result))
                 encoded = plain_data.encode_converted(result)

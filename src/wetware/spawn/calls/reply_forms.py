@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, TypeVar
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
-from wetware.base.typed_values.packing import pack
+from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.values import plain_data
-from wetware.base.values.declared_fields import declared_for
+from wetware.base.values.declared_fields import alternatives_of, class_of, declared_for, is_record
 from wetware.base.values.plain_steps import encode_or_copy
 from wetware.base.values.plain_values import marking_decimals, to_sendable
 from wetware.spawn.calls.handles import split_handles
@@ -29,6 +29,7 @@ Encoded: TypeAlias = "bytes | tuple[Steps[bytes], int]"
 """A result of `encode_or_copy`."""
 
 _T = TypeVar("_T")
+_NO_SCALARS: Final = (type(None), dict, list, tuple, set, frozenset)
 
 
 class ResultHint:
@@ -58,6 +59,19 @@ class ResultHint:
 
         return outline_of((self.hint, self.module))
 
+    @cached_property
+    def _describes_scalars(self) -> bool:
+        """False if the hint has only None, containers and records. A date, say, may be returned as text."""
+        with suppress(Exception):  # a hint can be any object
+            kinds = [class_of(each) for each, _ in alternatives_of(self.hint, self.module)]
+            return not all(issubclass(kind, _NO_SCALARS) or is_record(kind) for kind in kinds)
+        return True
+
+    def check_scalar(self, value: object) -> None:
+        """Warn if a scalar is sent where the hint describes none."""
+        if value is not None and not IS_GUEST and not self._describes_scalars:
+            self._warn(f"a value of type {type(value).__name__} that its annotation does not declare")
+
     def encode(self, value: object) -> Encoded:
         """Like `encode_or_copy`, with the selection of fields and the warning."""
         check = None if IS_GUEST or self.hint is object else partial(self._checking, _class_of_rows(value))
@@ -71,7 +85,9 @@ class ResultHint:
             plain = converted.plain if isinstance(converted, Packed) else converted
             if declared is not self.required and plain is converted:
                 plain_data.encode(split_handles([plain])[0])  # only that shows whether the value has fitted
-            if not IS_GUEST and self.hint is not object and isinstance(plain, dict | list):
+            if type(value) in SCALAR_TYPES:
+                self.check_scalar(value)
+            elif not IS_GUEST and self.hint is not object:
                 finish(self._checking(_class_of_rows(value), plain))
             return converted
 

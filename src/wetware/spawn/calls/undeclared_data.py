@@ -78,6 +78,7 @@ class Outline:
     def __init__(self, *hints: _Hint) -> None:
         found = [each for hint in hints for each in alternatives_of(*hint)]
         self._is_open = any(_describes_anything(class_of(hint)) for hint, _ in found)
+        self._is_none = all(hint is type(None) for hint, _ in found)
         self._hints: dict[object, list[_Hint]] = {IMAGE_KEY: [(object, "")]}
         for alternative in () if self._is_open else found:
             for key, hint in _fields_of(*alternative).items():
@@ -95,6 +96,8 @@ class Outline:
         while not self._is_open and (batch := list(islice(rest, _BATCH_VALUES))):
             yield len(batch)
             if SCALAR_TYPES.issuperset(map(type, batch)):
+                if self._is_none and batch.count(None) < len(batch):
+                    found.add((path, None, False))
                 continue
             if mappings := [each for each in batch if isinstance(each, dict)]:
                 yield from self._searching_mappings(mappings, path, found)
