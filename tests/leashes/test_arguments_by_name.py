@@ -94,3 +94,17 @@ async def test_approver_sees_the_arguments_within_the_methods_own_limit():
     hidden = leash(leash(put, max_calls=5).client, ask=lambda _: True)
     assert f"(maximum {MAX_ARGUMENT_BYTES})" in (await call(hidden, text)).message
     assert not (await call(leash(leash(put, max_calls=5).client, record=lambda _: None), text)).raised
+
+
+@pytest.mark.parametrize("options", [{}, {"typed": True}, {"dry_run": True}])
+@pytest.mark.parametrize("is_approved", [False, True])
+async def test_only_the_approver_gets_defaults(is_approved, options):
+    def query(sql: str, dsn: str = "CANARY", *, role: str = "CANARY") -> None: ...
+
+    def approve(each):
+        return is_approved and each["dsn"] == each["role"] == "CANARY"
+
+    records = []
+    await call(leash(query, ask=approve, record=records.append, **options), "select")
+    assert records[0].by_name == {"sql": "select"}
+    assert not (is_approved and records[0].error)

@@ -50,8 +50,9 @@ class UnknownArgumentError(KeyError):
 class LeashedCall:
     """The record of one call through a revocable proxy (leash).
 
-    `call["amount"]` is the argument for the parameter `amount`, whether it was passed by position, by name
-    or not at all. If that is unknown, the lookup raises `KeyError`, which denies a call that awaits approval.
+    `call["amount"]` is the argument for the parameter `amount`, whether it was passed by position or by
+    name. Only an approval callback also gets defaults. If the argument is unknown, the lookup raises
+    `KeyError`, which denies a call that awaits approval.
 
     Attributes:
         method: The name of the method or function.
@@ -76,7 +77,7 @@ class LeashedCall:
     by_name: Mapping[str, object] | None = None
 
     def __getitem__(self, name: str) -> object:
-        """Return the argument for a parameter, or else its default. Raises `KeyError`."""
+        """Return the argument for a parameter. Raises `KeyError`."""
         if self.by_name is None:
             raise UnknownArgumentError(
                 f"the leash cannot read the argument {name!r}, because it does not know the parameters of "
@@ -116,16 +117,22 @@ def _signature_of(function: Callable[..., object]) -> Signature:
 
 
 def arguments_by_name(
-    function: Callable[..., object], positional: Sequence[object], named: Mapping[str, object]
+    function: Callable[..., object],
+    positional: Sequence[object],
+    named: Mapping[str, object],
+    *,
+    with_defaults: bool,
 ) -> dict[str, object]:
     """Return what each parameter will get, and the items of `**kwargs`. Empty if the arguments do not fit."""
     try:
         bound = _signature_of(function).bind(*positional, **named)
     except (TypeError, ValueError):
         return {}
-    bound.apply_defaults()
+    if with_defaults:
+        bound.apply_defaults()
     # A keyword can have the name of a positional-only parameter, and must not pass for it.
-    return bound.arguments | {name: value for name, value in named.items() if name not in bound.arguments}
+    others = {name: value for name, value in named.items() if name not in bound.signature.parameters}
+    return bound.arguments | others
 
 
 def sanitize_positional(

@@ -222,14 +222,16 @@ def _function_of(crossing: Crossing, name: str) -> Callable[..., object] | None:
     return _functions_of(server_of(crossing.target)).get(name)
 
 
-def _by_name(crossing: Crossing, name: str, arguments: Arguments) -> Mapping[str, object] | None:
+def _by_name(
+    crossing: Crossing, name: str, arguments: Arguments, *, with_defaults: bool = False
+) -> Mapping[str, object] | None:
     """Return a call's arguments by the names of their parameters, or None if those are unknown."""
     if isinstance(arguments, _UnreadArguments):
         return {}
     if (crossing.interface_id, crossing.method_id) != _CALL:  # a schema names every parameter
         return cast("Mapping[str, object]", arguments[1])
     function = _function_of(crossing, name)
-    return None if function is None else arguments_by_name(function, *arguments)
+    return None if function is None else arguments_by_name(function, *arguments, with_defaults=with_defaults)
 
 
 class Leash:
@@ -544,7 +546,7 @@ class Leash:
             named,
             done=False,
             began=time.time(),
-            by_name=_by_name(crossing, name, arguments),
+            by_name=_by_name(crossing, name, arguments, with_defaults=True),  # a record must not reveal them
         )
         with self._waiting.holding(built, crossing.params.sender):
             try:
