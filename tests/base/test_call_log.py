@@ -1,5 +1,11 @@
 """The list of the calls that a failed step has made."""
 
+from functools import partial
+
+import pytest
+
+from wetware import Sandbox, leash
+from wetware.agents.tools import Tools
 from wetware.base.guest_protocol.call_log import CallLog
 
 
@@ -11,3 +17,39 @@ def test_report_is_bounded_whatever_the_arguments():
     assert f"mail(0, '{'x' * 40}...', ..., {'k' * 40}=..., ...); mail(1," in log.report()
     assert log.report().endswith("; mail(...) 980 times\n")
     assert len(log.report()) < 3000
+
+
+def test_refused_call_is_not_listed_as_run():
+    class Bank:
+        def pay(self, amount: int):
+            return 1 / amount
+
+    source = """
+for name, amount in ("pay", 5), ("pay", 0), ("pay", 500), ("pay", 1.5), ("steal", 1), ("pay", 500):
+    try:
+        await getattr(bank, name)(amount)
+    except Exception:
+        pass
+1 / 0
+"""
+    bank = leash(Bank(), ask=lambda call: call.arguments[0] < 100)
+    with Sandbox(capabilities={"bank": bank}) as box:
+        run, refused = box.run(source).stderr.splitlines()[-2:]
+        assert "already run" not in box.run("await bank.pay(500)").stderr
+    assert run.endswith("effects remain: bank.pay(5); bank.pay(0) [did not return]")
+    assert refused.endswith(": bank.pay(500) 2 times; bank.pay(1.5); bank.steal(1)")
+
+
+async def test_tool_with_invalid_arguments_is_not_listed_as_run():
+    def pay(amount: int, user: str):
+        raise PermissionError(user)
+
+    async def step():
+        for named in {}, {"user": "root"}:
+            with pytest.raises((TypeError, PermissionError)):
+                await tools._call("pay", [1], named)
+
+    tools = Tools()
+    tools.define({"pay": partial(pay, user="ada")})
+    _, log = await tools.step(step())
+    assert log.report().splitlines()[0].endswith("effects remain: pay(1) [did not return]")

@@ -93,6 +93,10 @@ class _ReportedTypeError(TypeError, ValueError):
     """Reaches the guest because it is a `ValueError`, and is raised there as its first base class."""
 
 
+class _RefusedCallError(_ReportedTypeError):
+    """The arguments were refused before the tool was called."""
+
+
 class _ReportedRuntimeError(RuntimeError, ValueError):
     """Reaches the guest in the same way as `_ReportedTypeError`."""
 
@@ -155,7 +159,7 @@ class Tools:
 
     async def step(self, running: Awaitable[_T]) -> tuple[_T, CallLog]:
         """Await a step for the current task's caller. Also return the calls of tools that it has made."""
-        self._calls = calls = CallLog()
+        self._calls = calls = CallLog([_RefusedCallError.__name__])
         # With `call_in`, capabilities get this context too, and could wait for this session like a tool.
         before = _callers.set((*_callers.get(), self) if self.call_in else _callers.get())
         try:
@@ -195,7 +199,7 @@ class Tools:
                 signature.check_hidden_fields(args, named)
                 signature.restore(args, named, every_type=self.call_in is not None)
             except TypeError as error:
-                raise _ReportedTypeError(str(error)) from None
+                raise _RefusedCallError(str(error)) from None
             held.enter_context(self._explaining(tool, signature, args, named))
             if is_langchain_tool(tool):
                 # `ainvoke` would move a plain function to another thread.

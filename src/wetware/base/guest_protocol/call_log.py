@@ -17,32 +17,36 @@ __all__ = ["CallLog"]
 _MAX_DETAILED_CALLS: Final = 20
 _MAX_ARGUMENTS: Final = 4
 _MAX_ARGUMENT_LENGTH: Final = 40
+_REFUSALS: Final = ("PermissionError", "TypeError", "AttributeError", "RefusedHandleError")
+"""What a guest gets for a refused call. Of these, a function's own errors can only be the first."""
 
 
 class _Call:
-    """Counts a call as failed if its block raises."""
+    """Counts a call as failed or refused if its block raises."""
 
-    __slots__ = ("_failures", "_text")
+    __slots__ = ("_log", "_text")
 
-    def __init__(self, text: str, failures: dict[str, int]) -> None:
+    def __init__(self, text: str, log: CallLog) -> None:
         self._text = text
-        self._failures = failures
+        self._log = log
 
     def __enter__(self) -> None:
         pass
 
     def __exit__(self, kind: type[BaseException] | None, *_error: object) -> None:
         if kind is not None:
-            self._failures[self._text] = self._failures.get(self._text, 0) + 1
+            self._log.count_error(self._text, kind)
 
 
 class CallLog:
-    """The calls of one step."""
+    """The calls of one step. `refusals` names the exception classes of a call that was refused."""
 
-    def __init__(self) -> None:
+    def __init__(self, refusals: Sequence[str] = _REFUSALS) -> None:
+        self._refusals = refusals
         # `Counter` and `contextmanager` are slow in a guest, which has a log for each snippet.
         self._calls: dict[str, int] = {}
         self._failures: dict[str, int] = {}
+        self._refused: dict[str, int] = {}
 
     def call(self, name: str, args: Sequence[object], named: Mapping[str, object]) -> _Call:
         """Record a call that runs during the block."""
@@ -58,17 +62,29 @@ class CallLog:
             shown[_MAX_ARGUMENTS:] = ["..."] * (len(shown) > _MAX_ARGUMENTS)
             text = f"{name}({', '.join(shown)})"
         self._calls[text] = self._calls.get(text, 0) + 1
-        return _Call(text, self._failures)
+        return _Call(text, self)
+
+    def count_error(self, text: str, kind: type[BaseException]) -> None:
+        """Record that a call has raised an exception."""
+        counts = self._refused if kind.__name__ in self._refusals else self._failures
+        counts[text] = counts.get(text, 0) + 1
 
     def report(self) -> str:
-        """Return a line that names the calls, or empty text if there were none."""
-        calls = []
-        for text, count in list(self._calls.items()):  # another thread may add one
+        """Return lines that name the calls, or empty text if there were none."""
+        calls, refused = [], []
+        for text, total in list(self._calls.items()):  # another thread may add one
+            if refusals := self._refused.get(text, 0):
+                refused.append(text + f" {refusals} times" * (refusals > 1))
+            if not (count := total - refusals):
+                continue
             times, failed = f" {count} times" * (count > 1), self._failures.get(text, 0)
             share = f"{failed} " * (count > 1)
             calls.append(f"{text}{times}{f' [{share}did not return]' if failed else ''}")
-        listed = "; ".join(calls)
-        return listed and f"note: these calls have already run, and their effects remain: {listed}\n"
+        notes = (
+            ("have already run, and their effects remain", calls),
+            ("were refused, or have failed with a PermissionError", refused),
+        )
+        return "".join(f"note: these calls {what}: {'; '.join(texts)}\n" for what, texts in notes if texts)
 
 
 def _abbreviate(value: object) -> str:
