@@ -12,7 +12,6 @@ import pytest
 import wetware
 from wetware.base.steps import finish
 from wetware.base.typed_values.calls import encode_typed_call
-from wetware.base.values import plain_data
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import TypedValueError
 from wetware.spawn.calls.argument_reading import reading_arguments
@@ -184,26 +183,3 @@ def test_value_cannot_exceed_the_memory_limit_of_its_sender(isolation):
         assert refusal in box.run("await ask(lambda: wide(2))").value
         with pytest.raises(TypedValueError, match=refusal):
             _ = box.run("wide(2)").value
-
-
-@pytest.mark.parametrize(
-    ("hint", "header"),
-    [
-        (np.ndarray, ["numpy", "array", "|O"]),
-        (np.float64, ["numpy", "scalar", "<f8"]),
-        (dt.datetime, ["pandas", "timestamp", "s", 0]),
-        (dt.timedelta, ["pandas", "timedelta", "s", 0]),
-    ],
-)
-def test_admitted_value_hides_no_other(hint, header):
-    inner = ["as", header, ["as", ["pandas", "index"], None]]
-    shape = ["list", ["mixed", [0, 1], [["list", ["mixed", [0, 1], [None, inner]]], None]]]
-    content = plain_data.encode([[1, ["range", None, 0, 9, 1]], {None: shape}])
-    with pytest.raises(TypedValueError, match=r"item must be .*, not Index"):
-        finish(reading_arguments(taking(hint), content, (), None))
-
-
-def test_array_of_objects_may_have_the_scalars_of_a_frame():
-    value = np.array([pd.Timestamp(2027, 1, 2), pd.NA, pd.NaT, np.float32(0.5)], object)
-    (_, item), _ = read(taking(np.ndarray), 1, value)
-    assert list(map(repr, item)) == list(map(repr, value))

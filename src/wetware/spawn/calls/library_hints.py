@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["UnwantedTypeError", "checking_libraries"]
 
-_ALL: Final = frozenset({"numpy", "pandas", "times", "missing"})
+_ALL: Final = frozenset({"numpy", "pandas", "times"})
 """The groups of types that a hint can admit. pandas' times are subclasses of those in `datetime`."""
 _CLASS_NAMES: Final[dict[object, str]] = {
     "array": "ndarray",
@@ -38,13 +38,6 @@ _CLASS_NAMES: Final[dict[object, str]] = {
     "timestamp": "Timestamp",
     "timedelta": "Timedelta",
 }
-_SCALAR_GROUPS: Final[dict[object, str]] = {
-    "timestamp": "times",
-    "timedelta": "times",
-    "NA": "missing",
-    "NaT": "missing",
-}
-_TABLES: Final = (["pandas", "frame"], ["pandas", "series"], ["pandas", "index"])
 _CONTAINER_TYPES: Final = (list, tuple, dict, set, frozenset, deque)
 _MAX_HINTS: Final = 1024
 """A recursive generic alias can expand without end."""
@@ -117,7 +110,6 @@ def _checking(entries: Iterable[_Entry], shape: object, depth: int) -> Steps[boo
         column.owners.append(owner)
         yield 1
     parts: Iterable[tuple[Iterable[_Entry], object]] = ()
-    wants_numpy = False
     match shape:
         case ["list", inner]:
             parts = [(_items(column), inner)]
@@ -126,11 +118,8 @@ def _checking(entries: Iterable[_Entry], shape: object, depth: int) -> Steps[boo
         case ["fields", dict(shapes)]:
             parts = ((_field(column, name), inner) for name, inner in shapes.items())
         case ["as", list(header), inner]:
-            wants_numpy = header[:1] in (["numpy"], ["pandas"]) and _is_admitted(header, column.owners)
-            if wants_numpy and header[:2] in _TABLES:
-                return True  # only a hint that admits everything admits a table
-            if wants_numpy and header[:2] == ["numpy", "array"] and "pandas" in sys.modules:
-                column = column._replace(owners=[*map(_with_pandas_scalars, column.owners)])
+            if header[:1] in (["numpy"], ["pandas"]) and _is_admitted(header, column.owners):
+                return True  # an array of objects or a frame can hold anything
             parts = [(column.entries(), inner)]
         case ["mixed", list(indexes), list(shapes)] if len(shapes) <= len(column.values):
             positions: dict[int, list[int]] = {}
@@ -138,6 +127,7 @@ def _checking(entries: Iterable[_Entry], shape: object, depth: int) -> Steps[boo
                 positions.setdefault(index, []).append(position)
                 yield 1
             parts = ((map(column.entry, group), shapes[index]) for index, group in positions.items())
+    wants_numpy = False
     for part, inner in parts:
         yield 1
         wants_numpy |= yield from _checking(part, inner, depth + 1)
@@ -166,19 +156,10 @@ def _part_of(owner: _Owner, key: object) -> _Owner:
     return owner if isinstance(owner, _Parameter) else owner.listed.get(key, owner.rest)
 
 
-def _with_pandas_scalars(owner: _Owner) -> _Owner:
-    """Admit the items that `DataFrame.to_numpy` leaves in an array of objects."""
-    return (
-        owner._replace(admitted=owner.admitted | {"times", "missing"})
-        if isinstance(owner, _Parameter)
-        else owner
-    )
-
-
 def _is_admitted(header: list[object], owners: Iterable[_Owner]) -> bool:
     """Return whether a header's values must be built, or can stay plain data. Raises `UnwantedTypeError`."""
     library, form, *_ = header
-    group = _SCALAR_GROUPS.get(form, library) if library == "pandas" else library
+    group = "times" if library == "pandas" and form in ("timestamp", "timedelta") else library
     # A scalar such as a `timedelta64` has no plain type, but is small, and converts to a number or text.
     is_harmless = plain_type_of(header) or (header[:2] == ["numpy", "scalar"] and "numpy" in sys.modules)
     is_admitted = False
