@@ -333,3 +333,87 @@ await subscribe(lambda *each: got.extend(each))
     first, second = caplog.messages
     assert f"{subscribe.__qualname__} has sent" in first
     assert f"{scan.__qualname__} has sent" in second
+
+
+class Feed(Generic[T]):
+    def __init__(self, value):
+        self._value = value
+
+    async def each(self, take: Callable[[T], Awaitable[None]] | None):
+        await take(self._value)
+
+    async def batch(self, take: Callable[[list[T]], Awaitable[None]]):
+        await take([self._value])
+
+    async def stream(self, take: Callable[[AsyncIterator[T]], Awaitable[None]]):
+        await take(each for each in [self._value])
+
+    async def local(self, take: Callable[..., Awaitable[None]]):
+        def rows() -> Iterator[T]:
+            yield self._value
+
+        await take(rows())
+
+
+class Paged(Feed[list[T]]): ...
+
+
+class PublicFeed(Feed[Public]): ...
+
+
+def fed(function, *, typed=False):
+    got = []
+
+    async def take(item: wetware.Stream | object):
+        got.append([each async for each in item] if isinstance(item, wetware.Stream) else item)
+
+    async def main():
+        await Proxy(exported(function), typed=typed)(take)
+
+    asyncio.run(main())
+    return repr(got)
+
+
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize("method", ["each", "batch", "stream", "local"])
+@pytest.mark.parametrize("feed", [PublicFeed(ADA), Feed[Public](ROW), Paged[Public]([ADA])])
+def test_callback_of_a_generic_base_gets_the_declared_fields(feed, method, typed, caplog):
+    for function in getattr(feed, method), partial(getattr(feed, method)):
+        got = fed(function, typed=typed)
+        assert "ada" in got
+        assert "CANARY" not in got
+    assert "CANARY" in fed(getattr(Feed[User](ADA), method), typed=typed)
+    assert caplog.messages == []
+
+
+@pytest.mark.parametrize("value", [("ada", "CANARY"), "CANARY"])
+def test_value_that_does_not_fit_a_generic_callback_is_sent_with_a_warning(value, caplog, monkeypatch):
+    monkeypatch.setattr("wetware.spawn.calls.undeclared_data._warned", set())
+    assert "CANARY" in fed(PublicFeed(value).each)
+    assert "Feed.each has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize("hint", [None, "None", Public | None, PublicDict, list[str]])
+def test_scalar_that_its_hint_does_not_describe_is_sent_with_a_warning(hint, typed, caplog):
+    assert called(returning("CANARY", hint), typed=typed, times=2) == "CANARY"
+    assert "has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize(("value", "hint"), [(date(2027, 1, 2), None), (["CANARY"], list[None])])
+def test_none_describes_no_other_value(value, hint, caplog):
+    called(returning(value, hint))
+    assert "has sent" in only_warning(caplog)
+
+
+def test_tool_warns_of_a_scalar_too(caplog):
+    tools = Tools()
+    tools.define({"login": returning("CANARY", None)})
+    assert tools._start("login", [], {}) == "CANARY"
+    assert "has sent" in only_warning(caplog)
+
+
+@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", Named])
+def test_scalar_that_may_fit_gives_no_warning(hint, caplog):
+    assert [called(returning("a", hint)), called(returning(None, Public))] == ["a", None]
+    assert caplog.messages == []
