@@ -2,12 +2,13 @@
 
 import argparse
 import asyncio
+import gc
 import signal
 import sqlite3
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -18,6 +19,7 @@ from wetware import AsyncSandbox, LocalError, Proxy, Sandbox, exported, leash
 from wetware.agents.session import Session
 from wetware.sandbox import place_streams
 from wetware.spawn.calls import call_threads, open_streams
+from wetware.spawn.calls.callers import ThreadCaller
 
 pytestmark = PYTHON_GUESTS
 KEEP = "kept = await db.rows()\nawait anext(kept)"
@@ -121,6 +123,22 @@ async def test_generator_whose_call_or_read_is_cancelled_ends_in_its_thread():
     del task, work
     await until(lambda: len(threads) == 2)
     assert threads == [True, True]
+
+
+@pytest.mark.parametrize("is_loop_closed", [False, True])
+def test_garbage_collector_leaves_a_generator_to_its_thread(db, is_loop_closed):
+    def primed():
+        next(generator := db.rows())
+        return generator
+
+    with asyncio.Runner() as runner:
+        cycle = [runner.run(ThreadCaller(1).call(primed, ExitStack()))]
+        cycle.append(cycle)
+        if is_loop_closed:
+            runner.close()
+        del cycle
+        gc.collect()
+        (asyncio.run if is_loop_closed else runner.run)(until(lambda: not db.open))
 
 
 async def test_threads_of_streams_are_limited(db, monkeypatch):

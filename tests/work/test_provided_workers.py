@@ -18,6 +18,7 @@ from wetware.base.typed_values.calls import encode_typed_call
 from wetware.base.values import plain_data
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS
 from wetware.cli.stop import stop as stop_command
+from wetware.client import worker as worker_module
 from wetware.client.routing import STOP_WAIT_SECONDS
 from wetware.cluster import environment
 from wetware.errors import BrokenError, LocalError, RemoteError
@@ -385,3 +386,55 @@ async def test_missing_method_does_not_hide_that_a_lost_worker_may_have_run_the_
     named = named_objects.NamedObject(None, NAME, lambda *_: "key", 0.0, repeats=True)
     with pytest.raises(wetware.BrokenError, match="was lost"):
         await named.call(context=None, method="pay", arguments=b"[[],{}]")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_lost", [False, True])
+async def test_worker_closes_its_generators_in_their_threads_before_it_returns(cluster, caplog, is_lost):
+    ends = []
+
+    class Shop:
+        def rows(self):
+            first = threading.get_ident()
+            try:
+                yield from range(2)
+            finally:
+                ends.append(first == threading.get_ident())
+                raise OSError("cannot roll back")
+
+        def branch(self):
+            return wetware.exported(Shop(), call_in="thread")
+
+    shared = wetware.exported(Shop(), call_in="thread")
+    elsewhere = await wetware.Proxy(shared).rows()
+    connecting = wetware.connect(runtime=cluster.place.runtime, key=cluster.keys["ada"], timeout=PATIENCE)
+    async with connecting as client:
+        async with worker(client, shared):
+            shop = await (await cluster.client.reached()).cap_store.get(NAME)
+            streams = [await shop.rows(), await (await shop.branch()).rows()]
+            assert [await anext(each) for each in streams] == [0, 0]
+            if is_lost:
+                await client.connection.close()
+        assert ends == [True, True]
+    assert "cannot roll back" in caplog.text
+    assert await anext(elsewhere) == 0
+    with pytest.raises(RuntimeError):
+        await elsewhere.aclose()
+
+
+@pytest.mark.slow
+async def test_worker_warns_and_returns_if_a_generator_does_not_close(cluster, caplog, monkeypatch):
+    monkeypatch.setattr(worker_module, "CLOSE_STREAMS_SECONDS", 0.01)
+    finish = threading.Event()
+
+    def rows():
+        try:
+            yield
+        finally:
+            finish.wait(PATIENCE)
+
+    async with worker(cluster.client, rows):
+        await anext(stream := await call(cluster.client))
+    finish.set()
+    del stream
+    assert "rows is still open" in caplog.text

@@ -8,6 +8,7 @@ Invariants:
 3. A worker that stops finishes its calls. It refuses new ones with a code that says that they have not run.
 4. A worker renews its entry every second, except while abandoned calls have left it no thread. Its node then
    sends calls to other workers, as it does if this one freezes.
+5. Before a worker returns, it closes the plain generators that it has sent, each in its own thread.
 
 Tests: `tests/work/test_provided_workers.py`.
 """
@@ -22,10 +23,12 @@ import secrets
 import signal
 import threading
 from typing import TYPE_CHECKING, Final
+from weakref import WeakSet
 
 from wetware.base.versions import OutdatedNodesError, Version
 from wetware.capnp.client import Client
-from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
+from wetware.capnp.rpc.runner import server_of
 from wetware.capnp.runtime import Server
 from wetware.cluster.core.heartbeat import Reach
 from wetware.cluster.core.versions import version_of
@@ -39,6 +42,7 @@ from wetware.services.capstore.shared_names import (
     is_shared,
     worker_prefix,
 )
+from wetware.spawn.calls.callers import ThreadCaller
 from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.object_server import ExportedObject
 from wetware.spawn.wire import offered_capability
@@ -47,14 +51,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from types import FrameType
 
-    from wetware.capnp.rpc.membrane import Crossing
+    from wetware.capnp.rpc.core.capability import Cap
+    from wetware.capnp.rpc.membrane import Check, Crossing
     from wetware.client.connections import FailoverClient
     from wetware.client.remote import RemoteNode
+    from wetware.spawn.calls.generators import GeneratorSource
 
 __all__ = ["NamedWorker", "stop_event"]
 
 CHECK_INTERVAL_SECONDS: Final = 1.0
 CHECKS_PER_LISTING: Final = 10
+CLOSE_STREAMS_SECONDS: Final = 10.0
 POLL_INTERVAL_SECONDS: Final = 0.1
 WITHDRAW_TIMEOUT_SECONDS: Final = 3.0
 _DEFAULT_HANDLERS: Final[dict[int, signal.Handlers | Callable[[int, FrameType | None], object]]] = {
@@ -94,6 +101,42 @@ def _stop_workers(*_signal: object) -> None:
         stop.set()
 
 
+class _WorkerMembrane(Membrane):
+    """Notes the streams that leave a worker. Its object may also serve others, whose streams stay open."""
+
+    def __init__(self, check: Check) -> None:
+        super().__init__(check)
+        self._streams: WeakSet[GeneratorSource] = WeakSet()
+
+    def wrap_or_unwrap(self, cap: Cap, *, inward: bool) -> Cap:
+        server = server_of(unwrap_membranes(cap)) if inward else None
+        if isinstance(server, ExportedObject) and server.source is not None and server.source.is_plain:
+            self._streams.add(server.source)
+        return super().wrap_or_unwrap(cap, inward=inward)
+
+    async def close_streams(self) -> None:
+        """Close their generators, and warn of those that take too long."""
+        closing = {asyncio.create_task(_close(each)): each for each in self._streams if not each.is_finished}
+        if closing:
+            for late in (await asyncio.wait(closing, timeout=CLOSE_STREAMS_SECONDS))[1]:
+                _log.warning(
+                    "the generator %s is still open %g s after its worker has stopped: give it timeouts",
+                    closing[late].code.co_qualname,
+                    CLOSE_STREAMS_SECONDS,
+                )
+
+
+async def _close(source: GeneratorSource) -> None:
+    try:
+        if source.thread is None:  # it has only run on this loop
+            source.close()
+            source.note_if_finished()
+        else:
+            await ThreadCaller(1).call(source.close, contextlib.ExitStack(), source)
+    except Exception:  # noqa: BLE001 - its `finally` blocks may raise anything
+        _log.exception("cannot close the generator %s", source.code.co_qualname)
+
+
 class NamedWorker:
     """One worker of an account; see `ClusterClient.provide`."""
 
@@ -109,7 +152,7 @@ class NamedWorker:
         self._entry = worker_prefix(name, account) + secrets.token_hex(4)
         if name.endswith("/") or WORKER_INFIX in name or len(self._entry.encode()) > MAX_NAME_BYTES:
             raise LocalError(f"invalid name {name!r:.60} for a worker: use a short one, like 'cluster/shop'")
-        self._calls = Membrane(self._refuse_while_stopping)
+        self._calls = _WorkerMembrane(self._refuse_while_stopping)
         self._capability = self._calls.wrap(target)
         self._home: RemoteNode | None = None  # the last node that has accepted the entry
         self._is_stopping = False
@@ -138,6 +181,7 @@ class NamedWorker:
                 await asyncio.sleep(LOOKUP_TO_CALL_SECONDS)  # a late call must get a refusal, and not silence
             while self._calls.under_way:  # noqa: ASYNC110 - a membrane has no event for this
                 await asyncio.sleep(POLL_INTERVAL_SECONDS)
+            await self._calls.close_streams()
 
     async def _stay_registered(self) -> None:
         logged = ""

@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import enum
 import inspect
+import threading
 from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Final, TypeGuard
 
@@ -26,6 +27,12 @@ NEXT_ITEM: Final = "__anext__"
 """The method that returns a list with the next item, or an empty one at the end."""
 CLOSE: Final = "__aclose__"
 GENERATOR_TYPES: Final = (GeneratorType, AsyncGeneratorType)
+
+_pinned: Final[dict[int, tuple[object, Executor]]] = {}
+"""The generator and the thread of each source that keeps one, by its `id`.
+
+If only a source in a reference cycle held them, the garbage collector would close the generator anywhere.
+"""
 
 
 def is_plain_generator(value: object) -> TypeGuard[Generator[object, None, object]]:
@@ -71,6 +78,11 @@ class GeneratorSource:
             return not self._generator.gi_running and self._generator.gi_frame is None
         return self._async().ag_frame is None
 
+    @property
+    def is_plain(self) -> bool:
+        """Whether the generator is not async."""
+        return isinstance(self._generator, GeneratorType)
+
     def note_if_finished(self) -> None:
         """Call the functions in `on_finished`, if the generator has ended."""
         while self.on_finished and self.is_finished:
@@ -80,11 +92,22 @@ class GeneratorSource:
         """Run the generator only in this thread, even to close it if this object is dropped."""
         self.thread = thread
         self._loop = asyncio.get_running_loop()
+        _pinned[id(self)] = self._generator, thread
+        self.on_finished.append(lambda source: _pinned.pop(id(source), None))
 
     def __del__(self) -> None:
-        if self.thread is not None and not self.is_finished:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self.thread.submit, self._plain().close)
+        if _pinned.pop(id(self), None) and (thread := self.thread) and not self.is_finished:
+            close = self._plain().close
+
+            def submit() -> None:  # not here: the collector may have interrupted another `submit`
+                with contextlib.suppress(RuntimeError):  # the program is exiting
+                    thread.submit(close)
+
+            with contextlib.suppress(RuntimeError):  # likewise
+                if not self._loop.is_closed():
+                    self._loop.call_soon_threadsafe(submit)
+                elif threading.main_thread().is_alive():
+                    threading.Thread(target=submit).start()
 
     def methods(self) -> dict[str, Callable[[], object]]:
         """Return the methods by name. A plain generator gets plain functions, which `call_in` can move."""
