@@ -141,6 +141,25 @@ def test_garbage_collector_leaves_a_generator_to_its_thread(db, is_loop_closed):
         (asyncio.run if is_loop_closed else runner.run)(until(lambda: not db.open))
 
 
+async def test_cancelled_reads_do_not_queue_up_in_a_streams_thread():
+    release = threading.Event()
+
+    def items():
+        release.wait()
+        yield from range(30)
+
+    threads = ThreadCaller(1)
+    source = await threads.call(items, ExitStack())
+    read = source.methods()["__anext__"]
+    for _ in range(20):
+        task = asyncio.create_task(threads.call(read, ExitStack(), source))
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
+    release.set()
+    assert await threads.call(read, ExitStack(), source) == [1]
+
+
 async def test_threads_of_streams_are_limited(db, monkeypatch):
     monkeypatch.setattr(call_threads, "MAX_STREAM_THREADS", 2)
     worker = Proxy(exported(db, call_in="thread"))

@@ -76,10 +76,10 @@ class ThreadCaller:
         if inspect.iscoroutinefunction(function):
             return function()
         running: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
-        if source is None:
-            # A cancelled call keeps its slot. Otherwise a caller could start any number of threads.
-            await self._slots.acquire()
-            running.add_done_callback(lambda _: self._slots.release())
+        # A cancelled call keeps its slot. Otherwise a caller could start any number of threads, or of reads.
+        slots = self._slots if source is None else source.slot
+        await slots.acquire()
+        running.add_done_callback(lambda _: slots.release())
         # `set_exception` would refuse `StopIteration`.
         self._threads.submit(
             partial(copy_context().run, function), source, lambda *end: running.set_result(end)

@@ -56,6 +56,7 @@ class GeneratorSource:
         is_held: Whether it has been exported, and not yet released.
         must_close: Whether its last holder's release must still close the generator.
         thread: The thread that it keeps, if any (`call_threads.py`).
+        slot: Held while a read or a close is in that thread, even a cancelled one (`ThreadCaller`).
         on_released: Closes it after that release, if a call cannot (`sandbox/place_streams.py`).
         on_finished: Each is called once, on the event loop, after the generator has ended in any way.
     """
@@ -67,6 +68,7 @@ class GeneratorSource:
         self.is_held = False
         self.must_close = True
         self.thread: Executor | None = None
+        self.slot = asyncio.Semaphore(1)
         self.on_released: Callable[[GeneratorSource], None] | None = None
         self.on_finished: list[Callable[[GeneratorSource], object]] = []
         self._state = _State.OPEN
