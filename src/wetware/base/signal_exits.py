@@ -28,5 +28,6 @@ def is_from_signal_handler(end: SystemExit) -> bool:
 def _was_given(frame: FrameType, interrupted: FrameType) -> bool:
     """Return whether a call has its caller's frame as an argument, as Python passes it to a handler."""
     names, rest, _, values = inspect.getargvalues(frame)
-    arguments = [*map(values.get, names), *(values.get(rest or "") or ())]
+    others = values.get(rest or "")  # the function may have assigned anything to it
+    arguments = [*map(values.get, names), *(others if type(others) is tuple else ())]
     return any(each is interrupted for each in arguments)

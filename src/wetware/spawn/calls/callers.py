@@ -112,10 +112,11 @@ def run_and_report(function: Callable[[], object], loop: asyncio.AbstractEventLo
         failure = error
     except BaseException as error:
         problem = f"the function raised {type(error).__name__}"
+        # First, because the check can be interrupted too. Unlike a `RuntimeError`, it is not logged.
+        failure = PermissionError(problem)
         if IS_GUEST:  # `sys.exit` ends an actor
             failure = error
         elif is_interruption(error):
-            failure = PermissionError(problem)  # unlike a `RuntimeError`, it is not logged
             raise
         else:
             failure = RuntimeError(problem)
