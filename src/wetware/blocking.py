@@ -83,7 +83,17 @@ class _Mailbox:
 
 
 class _BackgroundLoop(asyncio.SelectorEventLoop):
-    """An event loop that can be closed while the program exits."""
+    """An event loop that can be closed while the program exits, and that `SystemExit` does not stop."""
+
+    def _run_once(self) -> None:
+        """Continue after the `SystemExit` of a host function's task. What awaits that task still gets it.
+
+        No signal handler runs in this thread. A restart of `run_forever` could forget a call of `stop`.
+        """
+        try:
+            super()._run_once()  # type: ignore[misc]  # private, but in every version of asyncio
+        except SystemExit as end:
+            _log.warning("ignored SystemExit(%r) of a task or a callback on the node's event loop", end.code)
 
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:  # noqa: ASYNC109 - overrides
         """Do nothing: the default starts a thread, which Python 3.12 forbids in an `atexit` handler.
