@@ -36,6 +36,7 @@ from wetware.base.guest_protocol.call_log import CallLog
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.values import plain_data
 from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
+from wetware.capnp.rpc.handler_task import ends_program
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallIn, CallPlace
 from wetware.spawn.calls.call_errors import REPORTED_ERRORS
@@ -226,7 +227,7 @@ class Tools:
             raise
         except (Exception, SystemExit, KeyboardInterrupt) as error:
             is_caller = self.call_in == "caller" and threading.current_thread() is threading.main_thread()
-            if is_caller and is_interruption(error):
+            if ends_program(error) if isinstance(error, SystemExit) else is_caller and is_interruption(error):
                 raise
             if isinstance(error, TypeError | AttributeError) and (
                 wrong := signature.find_mistake(args, named)

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import threading
 import types
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.in_guest import IS_GUEST
 from wetware.capnp import hooks
 from wetware.capnp.rpc.core.capability import Answer
 from wetware.capnp.rpc.exceptions import CallCancelledError, call_error, encode_error_for_peer
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.failures import FailureLog
     from wetware.capnp.rpc.streaming_order import StreamingOrder
 
-__all__ = ["HandlerTask", "settle_with_error", "settle_with_result"]
+__all__ = ["HandlerTask", "ends_program", "settle_with_error", "settle_with_result"]
 
 _EMPTY_RESULTS: Final = MessageBuilder()
 """Empty results; never written to."""
@@ -175,8 +177,23 @@ def settle_with_error(call: LocalCall, error: BaseException, failures: FailureLo
     if isinstance(error, asyncio.CancelledError):
         call.finish(None, CallCancelledError("the callee cancelled the call"))
         return
-    if not isinstance(error, WetwareError | NotImplementedError):
+    if isinstance(error, SystemExit) and ends_program(error):
+        asyncio.get_running_loop().call_soon(_raise, error)  # the code above this frame expects no exception
+    elif not isinstance(error, WetwareError | NotImplementedError):
         server = call.cap.server if call.cap is not None else None
         failures.record(f"a handler of {type(server).__qualname__}", error)
     # local and remote callers get the same error, without this one's traceback
     call.finish(None, call_error(*encode_error_for_peer(error)))
+
+
+def ends_program(end: SystemExit) -> bool:
+    """Return whether a host's signal handler has raised an exception in this thread."""
+    if IS_GUEST or threading.current_thread() is not threading.main_thread():
+        return False
+    from wetware.base.signal_exits import is_from_signal_handler  # most programs never get here
+
+    return is_from_signal_handler(end)
+
+
+def _raise(end: SystemExit) -> None:
+    raise end

@@ -8,7 +8,8 @@ Invariants:
    inside a spare task. If it suspends, it keeps that task, and the next call gets a new spare. So
    `asyncio.current_task`, timeouts, task groups and context variables work as usual.
 3. No exception escapes from a handler, not even `SystemExit` or `KeyboardInterrupt`. The caller gets a
-   protocol exception, and the traceback is logged once per kind (`failures.py`).
+   protocol exception, and the traceback is logged once per kind (`failures.py`). The `SystemExit` of a signal
+   handler is raised again in a callback of the event loop.
 4. Cancelling a call cancels its handler's task. The call is settled by then, so the handler's reaction to
    `CancelledError` does not affect the caller.
 
