@@ -2,12 +2,13 @@
 
 import argparse
 import asyncio
+import gc
 import signal
 import sqlite3
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -18,6 +19,7 @@ from wetware import AsyncSandbox, LocalError, Proxy, Sandbox, exported, leash
 from wetware.agents.session import Session
 from wetware.sandbox import place_streams
 from wetware.spawn.calls import call_threads, open_streams
+from wetware.spawn.calls.callers import ThreadCaller
 
 pytestmark = PYTHON_GUESTS
 KEEP = "kept = await db.rows()\nawait anext(kept)"
@@ -121,6 +123,41 @@ async def test_generator_whose_call_or_read_is_cancelled_ends_in_its_thread():
     del task, work
     await until(lambda: len(threads) == 2)
     assert threads == [True, True]
+
+
+@pytest.mark.parametrize("is_loop_closed", [False, True])
+def test_garbage_collector_leaves_a_generator_to_its_thread(db, is_loop_closed):
+    def primed():
+        next(generator := db.rows())
+        return generator
+
+    with asyncio.Runner() as runner:
+        cycle = [runner.run(ThreadCaller(1).call(primed, ExitStack()))]
+        cycle.append(cycle)
+        if is_loop_closed:
+            runner.close()
+        del cycle
+        gc.collect()
+        (asyncio.run if is_loop_closed else runner.run)(until(lambda: not db.open))
+
+
+async def test_cancelled_reads_do_not_queue_up_in_a_streams_thread():
+    release = threading.Event()
+
+    def items():
+        release.wait()
+        yield from range(30)
+
+    threads = ThreadCaller(1)
+    source = await threads.call(items, ExitStack())
+    read = source.methods()["__anext__"]
+    for _ in range(20):
+        task = asyncio.create_task(threads.call(read, ExitStack(), source))
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
+    release.set()
+    assert await threads.call(read, ExitStack(), source) == [1]
 
 
 async def test_threads_of_streams_are_limited(db, monkeypatch):

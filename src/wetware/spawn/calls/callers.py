@@ -76,10 +76,10 @@ class ThreadCaller:
         if inspect.iscoroutinefunction(function):
             return function()
         running: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
-        if source is None:
-            # A cancelled call keeps its slot. Otherwise a caller could start any number of threads.
-            await self._slots.acquire()
-            running.add_done_callback(lambda _: self._slots.release())
+        # A cancelled call keeps its slot. Otherwise a caller could start any number of threads, or of reads.
+        slots = self._slots if source is None else source.slot
+        await slots.acquire()
+        running.add_done_callback(lambda _: slots.release())
         # `set_exception` would refuse `StopIteration`.
         self._threads.submit(
             partial(copy_context().run, function), source, lambda *end: running.set_result(end)
@@ -112,10 +112,11 @@ def run_and_report(function: Callable[[], object], loop: asyncio.AbstractEventLo
         failure = error
     except BaseException as error:
         problem = f"the function raised {type(error).__name__}"
+        # First, because the check can be interrupted too. Unlike a `RuntimeError`, it is not logged.
+        failure = PermissionError(problem)
         if IS_GUEST:  # `sys.exit` ends an actor
             failure = error
         elif is_interruption(error):
-            failure = PermissionError(problem)  # unlike a `RuntimeError`, it is not logged
             raise
         else:
             failure = RuntimeError(problem)
