@@ -30,9 +30,10 @@ from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.handler_task import ends_program
 from wetware.capnp.rpc.membrane import Membrane, unwrap_membranes
 from wetware.capnp.rpc.runner import server_of
-from wetware.spawn.calls.callers import is_interruption, run_and_report, run_in_context
+from wetware.spawn.calls.callers import run_and_report, run_in_context
 from wetware.spawn.calls.generators import GeneratorSource, is_plain_generator
 from wetware.spawn.calls.host_objects import as_capability, called_by, exported_method_names
 
@@ -399,6 +400,6 @@ async def _awaiting(work: Awaitable[object], abandoned: Future[None]) -> object:
     try:
         return await work
     except SystemExit as error:  # it would stop this loop
-        if is_interruption(error):
+        if ends_program(error):
             raise
         raise RuntimeError("the function raised SystemExit") from error
