@@ -1,6 +1,8 @@
 """A stranger's certificates can be slow to parse, so no handshake processes them on the event loop."""
 
 import asyncio
+import contextlib
+import shutil
 import socket
 import ssl
 import threading
@@ -16,7 +18,7 @@ from wetware.cluster.net import secure_connection
 from wetware.cluster.net.tls import Tls
 from wetware.errors import BrokenError
 from wetware.host.process import Process
-from wetware.services.http import tls_client
+from wetware.services.http import renegotiation, tls_client
 from wetware.services.http.capability import Http
 from wetware.services.tcp import tls_work
 
@@ -56,7 +58,6 @@ async def test_servers_certificates_are_processed_off_the_loop_and_charged(tmp_p
     assert threads[False]
     assert threading.get_ident() not in threads[False]
     assert COST_NS in charged
-    assert trusts.options & ssl.OP_NO_RENEGOTIATION
 
 
 async def test_servers_handshake_is_bounded(tmp_path, monkeypatch):
@@ -65,6 +66,68 @@ async def test_servers_handshake_is_bounded(tmp_path, monkeypatch):
     async with WebServer({"/": "secure"}, tls=serves) as web:
         with pytest.raises(BrokenError, match="exceeds 300 bytes"):
             await Http(f"site.test={web.at}", tls=trusts).get(url="https://site.test/", context=None)
+
+
+@contextlib.asynccontextmanager
+async def renegotiating_server(folder):
+    """Yield a grant for a server that asks for a client certificate once it has a request."""
+    if shutil.which("openssl") is None:
+        pytest.skip("needs the program openssl")
+    _, trusts = certificate(folder, "site.test")
+    trusts.load_cert_chain(pem := folder / "server.pem")
+    server = await asyncio.create_subprocess_exec(
+        *("openssl", "s_server", "-tls1_2", "-accept", "127.0.0.1:0", "-cert", pem, "-CAfile", pem),
+        "-no_resumption_on_reneg",
+        stdin=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+    )
+
+    async def answer():
+        await server.stdout.readuntil(b"GET / ")
+        server.stdin.write(b"R\n")
+        await server.stdout.readuntil(b"Read BLOCK")  # the new handshake has ended
+        server.stdin.write(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok")
+
+    await server.stdout.readuntil(b"ACCEPT ")
+    address = (await server.stdout.readline()).decode().strip()
+    answering = asyncio.create_task(answer())
+    try:
+        yield Http(f"site.test={address}", tls=trusts)
+    finally:
+        answering.cancel()
+        server.kill()
+        await server.communicate()
+
+
+@pytest.mark.slow
+async def test_server_can_renegotiate_but_not_on_the_loop(tmp_path, monkeypatch):
+    seen = []
+
+    def note(_connection, direction, _version, _content, message, _data):
+        if (direction, message) == ("read", ssl._TLSMessageType.CERTIFICATE):
+            seen.append(threading.get_ident())
+
+    original = ssl.SSLContext.wrap_bio
+
+    def wrap_bio(self, *args, **named):
+        self._msg_callback = note
+        return original(self, *args, **named)
+
+    monkeypatch.setattr(ssl.SSLContext, "wrap_bio", wrap_bio)
+    source = "import urllib.request\nurllib.request.urlopen('https://site.test/').read()"
+    async with renegotiating_server(tmp_path) as http, Node() as node:
+        assert (await node.run(source, http=http)).value == b"ok"
+    assert len(seen) == 2
+    assert threading.get_ident() not in seen
+
+
+@pytest.mark.slow
+async def test_renegotiations_are_bounded(tmp_path, monkeypatch):
+    monkeypatch.setattr(renegotiation, "MAX_HANDSHAKE_BYTES", 300)
+    async with renegotiating_server(tmp_path) as http:
+        with pytest.raises(BrokenError, match="renegotiations exceed 300 bytes"):
+            await http.get(url="https://site.test/", context=None)
 
 
 async def shake_hands():

@@ -13,7 +13,6 @@ Invariants:
    because closing with unread data would reset the connection and lose data in flight
    (test_data_written_before_eof_is_delivered).
 4. An error in the stream ends the connection (test_tampered_byte_closes_the_connection).
-
 5. The peer's handshake is bounded, and processed in a thread. Parsing one crafted certificate of 500 bytes
    takes OpenSSL a fifth of a second (`tests/services/test_slow_certificates.py`).
 
@@ -133,6 +132,22 @@ class TlsTransport:
             return False
         return True
 
+    async def renegotiate(self, record: bytes, run_step: StepRunner) -> bool:
+        """Process one record of a later handshake of TLS 1.2, and return whether that is complete.
+
+        The caller must not read or write meanwhile (`services/http/renegotiation.py`). Raises `OSError`.
+        """
+        self._incoming.write(record)
+        is_complete = await run_step(self._continue_renegotiation, len(record))
+        if not self._closing:
+            self._flush_encrypted_bytes()
+        return is_complete
+
+    def _continue_renegotiation(self) -> bool:
+        with suppress(ssl.SSLWantReadError):
+            self._tls.read(1)  # only a read starts it; there is no data, because the record has none
+        return self._continue_handshake()
+
     async def _wait_for_early_bytes(self) -> None:
         if not self._closing:
             self._has_news.clear()
@@ -216,7 +231,7 @@ class TlsTransport:
             except ssl.SSLWantReadError:  # a record is not complete
                 size = 0
             except OSError as error:
-                self._fail(error)
+                self.fail(error)
                 return
             room = _EMPTY_VIEW  # a view would keep the protocol from resizing its buffer
             if count:
@@ -237,7 +252,8 @@ class TlsTransport:
             if not self._protocol.eof_received():
                 self.close()
 
-    def _fail(self, error: OSError) -> None:
+    def fail(self, error: OSError) -> None:
+        """Abort the connection, and report an error to the protocol."""
         self._closing = True
         self._flush_encrypted_bytes()
         protocol, self._protocol = self._protocol, None
@@ -299,7 +315,7 @@ class TlsTransport:
                 while rest:
                     rest = rest[records.write(rest) :]
         except OSError as error:
-            self._fail(error)
+            self.fail(error)
             return
         self._raw.write(self._outgoing.read())
 

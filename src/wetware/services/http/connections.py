@@ -156,7 +156,6 @@ class Pool:
     async def _tls_context(self) -> ssl.SSLContext:
         if self._tls is None:
             self._tls = await asyncio.to_thread(_default_tls_context)
-        self._tls.options |= ssl.OP_NO_RENEGOTIATION  # or a read on the event loop could verify certificates
         self._tls.set_alpn_protocols(["http/1.1"])
         return self._tls
 

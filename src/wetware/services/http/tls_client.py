@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.cluster.net.tls_transport import TlsTransport
+from wetware.services.http.renegotiation import RenegotiatingTransport
 from wetware.services.tcp.tls_work import BYTES_PER_HANDSHAKE_BYTE, MAX_HANDSHAKE_BYTES, TlsWork
 
 if TYPE_CHECKING:
@@ -31,10 +33,6 @@ async def start_tls(
     raw: asyncio.Transport, context: ssl.SSLContext, host: str, connection: Connection, caller: Sender | None
 ) -> None:
     """Do the handshake at the cost of `caller`, and connect `connection`. Raises `OSError`."""
-    work = TlsWork()
-    if caller is not None:
-        work.account = caller.account
-        work.on_cpu = caller.on_cpu or work.on_cpu
     try:
         transport = TlsTransport(raw, context, server=False, server_hostname=host)
         with contextlib.ExitStack() as charges:
@@ -43,14 +41,26 @@ async def start_tls(
                 if caller is not None:
                     charges.callback(caller.charge, -BYTES_PER_HANDSHAKE_BYTE * received)
                     caller.charge(BYTES_PER_HANDSHAKE_BYTE * received)
-                return await work.in_thread(step)
+                return await _in_thread(caller, step, received)
 
             await transport.handshake(run_step, MAX_HANDSHAKE_BYTES)
     except BaseException:
         raw.abort()
         raise
-    connection.connection_made(cast("asyncio.Transport", transport))  # it has the methods, and not the base
+    outer: TlsTransport | RenegotiatingTransport = transport
+    if transport.get_extra_info("ssl_object").version() != "TLSv1.3":
+        outer = RenegotiatingTransport(raw, transport, partial(_in_thread, caller))
+    connection.connection_made(cast("asyncio.Transport", outer))  # it has the methods, and not the base
     transport.set_protocol(_Decrypted(connection, transport))
+
+
+async def _in_thread(caller: Sender | None, step: Callable[[], bool], _received: int) -> bool:
+    """Run a step of a handshake in its account's turn, and charge its CPU time."""
+    work = TlsWork()
+    if caller is not None:
+        work.account = caller.account
+        work.on_cpu = caller.on_cpu or work.on_cpu
+    return await work.in_thread(step)
 
 
 class _Decrypted(asyncio.BufferedProtocol):
