@@ -205,7 +205,7 @@ async def test_module_from_a_sandbox_is_compiled_with_the_limits_for_guests(monk
     )
     async with Node() as node:
         await node._running_components[3].commands.load(module())
-    assert seen == [True]
+    assert set(seen) == {True}  # a load is repeated in its turn if the cache lacks the code
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION 
 from wetware.wasm.system.helper_process import start_helper
 
 INSTALLED = current_library()
+SELECTED = os.environ.get(LIBRARY_VARIABLE, "")  # the suite may run on a patched engine
 PATCH = f"{SERIES}.0.9"
 MESSAGE = "machine code from other libraries is compiled again"
 NODE = """
@@ -158,7 +159,7 @@ def test_writable_grant_with_the_library_is_reported(selected, caplog):
 @pytest.mark.slow
 def test_node_and_helpers_use_the_selected_library_and_compile_again_once(patched, tmp_path):
     cache = str(tmp_path / "cache")
-    usual = python("-c", NODE, WW_CACHE=cache, WW_WASMTIME_LIBRARY="")
+    usual = python("-c", NODE, WW_CACHE=cache, WW_WASMTIME_LIBRARY=SELECTED)
     assert set(json.loads(usual.stdout)) == {os.path.realpath(INSTALLED.path)}
     first, second = (python("-c", NODE, WW_CACHE=cache) for _ in range(2))
     assert json.loads(first.stdout) == [str(patched)] * 3  # the node, the compiler and the fork server
