@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from wetware import Sandbox, leash
+from wetware import Sandbox, exported, leash
 from wetware.agents.tools import Tools
 from wetware.base.guest_protocol.call_log import CallLog
 
@@ -38,6 +38,17 @@ for name, amount in ("pay", 5), ("pay", 0), ("pay", 500), ("pay", 1.5), ("steal"
         assert "already run" not in box.run("await bank.pay(500)").stderr
     assert run.endswith("effects remain: bank.pay(5); bank.pay(0) [did not return]")
     assert refused.endswith(": bank.pay(500) 2 times; bank.pay(1.5); bank.steal(1)")
+
+
+def test_listed_error_with_the_class_of_a_refusal_is_listed_as_run():
+    class CardError(TypeError):
+        pass
+
+    def charge():
+        raise CardError("declined")
+
+    with Sandbox(capabilities={"charge": exported(charge, errors=[CardError])}) as box:
+        assert box.run("await charge()").stderr.endswith("effects remain: charge() [did not return]\n")
 
 
 async def test_tool_with_invalid_arguments_is_not_listed_as_run():

@@ -311,6 +311,27 @@ await writing"""
         assert box.run(source).value == "written"
 
 
+@pytest.mark.slow
+def test_closing_that_waits_for_another_streams_lock_lets_that_be_read():
+    lock = threading.Lock()
+
+    class Store:
+        def locked(self):
+            with lock:
+                yield from range(3)
+
+        def tidy(self):
+            try:
+                yield 0
+            finally:
+                with lock:
+                    pass
+
+    with Sandbox(capabilities={"store": Store()}, call_in="thread") as box:
+        box.run("a, b = await store.locked(), await store.tidy()\nawait anext(a), await anext(b)")
+        assert box.run("del b\n[each async for each in a]").value == [1, 2]
+
+
 def report(words: list[str]):
     return vars(argparse.ArgumentParser().parse_args(words))
 

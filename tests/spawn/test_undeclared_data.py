@@ -10,7 +10,7 @@ from datetime import date
 from enum import Enum
 from functools import partial, update_wrapper
 from itertools import count
-from typing import Annotated, Any, Generic, NamedTuple, Protocol, TypedDict, TypeVar
+from typing import Annotated, Any, Generic, NamedTuple, Protocol, TypedDict, TypeGuard, TypeVar
 
 import pytest
 
@@ -413,7 +413,7 @@ def test_tool_warns_of_a_scalar_too(caplog):
     assert "has sent" in only_warning(caplog)
 
 
-@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", Named])
+@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", Named, TypeGuard[list[str]]])
 def test_scalar_that_may_fit_gives_no_warning(hint, caplog):
     assert [called(returning("a", hint)), called(returning(None, Public))] == ["a", None]
     assert caplog.messages == []

@@ -5,7 +5,8 @@ Invariants:
 1. A call belongs to the step during which it arrives, even if several runs share its object. It uses no
    other step's thread, event loop or context variables.
 2. Calls start in the order of arrival, and plain functions do not overlap, unless the place `is_parallel`.
-   The closing of a generator in its own thread waits only briefly: a function may be waiting for its lock.
+   The closing of a generator in its own thread and other calls wait for each other only briefly: either may
+   need a lock that the other holds.
 3. A call keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
 4. With "caller", a step ends only after its running plain functions, and a run or a `Sandbox` after its async
    ones too. Its other calls are refused: the caller may close their transaction next.
@@ -56,7 +57,7 @@ MAX_PARALLEL_THREADS: Final = 32
 CLEANUP_SECONDS: Final = 30.0
 """How long `finish` waits for async functions. Another process that holds one could keep that busy."""
 CLOSE_WAIT_SECONDS: Final = 1.0
-"""How long a running function delays the closing of a generator that has its own thread."""
+"""How long the closing of a generator in its own thread waits for the slot, and how long it keeps it."""
 _LOOP_CHECK_SECONDS: Final = 0.05
 
 _log: Final = logging.getLogger("wetware.spawn.host_objects")
@@ -271,7 +272,8 @@ class _Step:
             closing = self._in_thread(source.close, source, is_closing=True)
             await run_in_context(closing, self.context.copy())
         except Exception:  # noqa: BLE001 - they may raise anything
-            if source.is_finished or threading.main_thread().is_alive():  # at exit, its thread is gone
+            # At exit, its thread is gone. After Ctrl-C, the next step closes it.
+            if source.is_finished or (threading.main_thread().is_alive() and not self.is_abandoned):
                 _log.exception("cannot close the generator %s", source.code.co_qualname)
 
     async def _in_thread(
@@ -281,8 +283,8 @@ class _Step:
         *,
         is_closing: bool = False,
     ) -> object:
-        has_own_thread = source is not None and source.thread is not None
-        has_slot = await self._take_slot(CLOSE_WAIT_SECONDS if is_closing and has_own_thread else None)
+        is_brief = is_closing and source is not None and source.thread is not None
+        has_slot = await self._take_slot(CLOSE_WAIT_SECONDS if is_brief else None)
         if self._is_refusing and not is_closing:
             self._slots.release()
             self._check_open()
@@ -292,6 +294,12 @@ class _Step:
         blocked = None if source and source.thread else self._blocked
         outcome: asyncio.Future[Outcome] = loop.create_future()
 
+        def leave_slot() -> None:
+            nonlocal has_slot
+            if has_slot:
+                has_slot = self._is_in_thread = False
+                self._slots.release()
+
         def settle(result: object, error: BaseException | None) -> None:
             if source is not None:
                 source.note_if_finished()
@@ -300,16 +308,17 @@ class _Step:
                 self._note_use(result)
             if not outcome.cancelled():
                 outcome.set_result((result, error))  # `set_exception` refuses `StopIteration`
-            if has_slot:
-                self._is_in_thread = False
-                self._slots.release()
+            leave_slot()
 
         def work() -> object:
             if outcome.cancelled() or (blocked and blocked.has_left):
                 raise PermissionError("the function was not called, because its step was interrupted")
             return context.run(function)
 
-        if source is None:
+        if is_brief:
+            timer = loop.call_later(CLOSE_WAIT_SECONDS, leave_slot)
+            outcome.add_done_callback(lambda _: None if outcome.cancelled() else timer.cancel())
+        elif source is None:
             self._note_call()
         elif not is_closing:
             self._note_use(source)

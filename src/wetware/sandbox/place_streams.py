@@ -7,7 +7,7 @@ Invariants:
 
 1. A released generator is closed at the first such opportunity, even if its step has just ended.
 2. When the session ends, all generators in its callers' threads are closed, released or not.
-3. A call that arrives after a release starts after that generator has been closed.
+3. A call that arrives after a release gets its turn after the closing of that generator.
 4. The host is warned if a generator stays open in a caller's thread after a step, has to change threads, or
    ends early after other functions have run in its thread.
 
@@ -81,12 +81,15 @@ class PlaceStreams:
         self._joined.update(each for each, home in self._homes.items() if home == caller_thread)
 
     async def let_releases_pass(self) -> None:
-        """Wait until the generators that were released before a call are closed. Calls keep their order."""
+        """Let the closing of generators that were released before a call take its turn first.
+
+        Calls keep their order.
+        """
         async with self._arrivals:
             if self._homes:
                 await asyncio.sleep(0)  # a release reaches its generator later than the call behind it
             if self._closing:
-                await asyncio.wait(self._closing.values())
+                await asyncio.sleep(0)  # their tasks start, and queue for the slot
 
     def _on_finished(self, source: GeneratorSource) -> None:
         del self._homes[source]

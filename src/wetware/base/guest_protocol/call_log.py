@@ -18,7 +18,7 @@ _MAX_DETAILED_CALLS: Final = 20
 _MAX_ARGUMENTS: Final = 4
 _MAX_ARGUMENT_LENGTH: Final = 40
 _REFUSALS: Final = ("PermissionError", "TypeError", "AttributeError", "RefusedHandleError")
-"""What a guest gets for a refused call. Of these, a function's own errors can only be the first."""
+"""What a guest gets for a refused call. A function's own error is the first, or has `_has_run`."""
 
 
 class _Call:
@@ -33,9 +33,9 @@ class _Call:
     def __enter__(self) -> None:
         pass
 
-    def __exit__(self, kind: type[BaseException] | None, *_error: object) -> None:
-        if kind is not None:
-            self._log.count_error(self._text, kind)
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if error is not None:
+            self._log.count_error(self._text, error)
 
 
 class CallLog:
@@ -64,9 +64,10 @@ class CallLog:
         self._calls[text] = self._calls.get(text, 0) + 1
         return _Call(text, self)
 
-    def count_error(self, text: str, kind: type[BaseException]) -> None:
+    def count_error(self, text: str, error: BaseException) -> None:
         """Record that a call has raised an exception."""
-        counts = self._refused if kind.__name__ in self._refusals else self._failures
+        is_refusal = type(error).__name__ in self._refusals and "_has_run" not in vars(error)
+        counts = self._refused if is_refusal else self._failures
         counts[text] = counts.get(text, 0) + 1
 
     def report(self) -> str:

@@ -268,6 +268,8 @@ def alternatives_of(hint: object, module: str) -> Iterator[_Hint]:
         inner = inner[:1]
     elif kind in (Union, UnionType):
         pass
+    elif not isinstance(kind, type) and getattr(kind, "_name", None) in ("TypeGuard", "TypeIs"):
+        inner = (bool,)
     elif not isinstance(kind, type):
         module = kind.__module__ if type(kind).__name__ in {"TypeAliasType", "TypeVar"} else module
         try:

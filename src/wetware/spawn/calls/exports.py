@@ -204,7 +204,7 @@ class Stream:
         self._state = _Reading.OPEN
 
     def __del__(self) -> None:
-        if self._state is _Reading.OPEN:
+        if getattr(self, "_state", None) is _Reading.OPEN:  # a copy that has failed has no state
             HAS_DROPPED_STREAM[0] = True
 
     def __aiter__(self) -> Stream:
@@ -456,7 +456,9 @@ def _reading(reply: Reply, content: bytes, conventions: Conventions, *, is_exten
             case _:
                 raise ValueError("its reply is malformed")
         if reply.raised != HAS_HANDLES and kind is None:
-            return _failure(reply, conventions)
+            failure = _failure(reply, conventions)
+            vars(failure)["_has_run"] = True  # it may have the class of a refusal (`call_log.py`)
+            return failure
         yield from receiving_handles(value, places, reply.handles, conventions)
         value = value[1]
     if conventions.typed:
