@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import hmac
 import shutil
 import socket
 import ssl
@@ -100,8 +101,9 @@ async def renegotiating_server(folder):
         await server.communicate()
 
 
-@pytest.mark.slow
-async def test_server_can_renegotiate_but_not_on_the_loop(tmp_path, monkeypatch):
+@pytest.fixture
+def certificate_threads(monkeypatch):
+    """For each chain that a client has received, the thread that has processed it."""
     seen = []
 
     def note(_connection, direction, _version, _content, message, _data):
@@ -111,15 +113,76 @@ async def test_server_can_renegotiate_but_not_on_the_loop(tmp_path, monkeypatch)
     original = ssl.SSLContext.wrap_bio
 
     def wrap_bio(self, *args, **named):
-        self._msg_callback = note
+        self._msg_callback = self._msg_callback or note
         return original(self, *args, **named)
 
     monkeypatch.setattr(ssl.SSLContext, "wrap_bio", wrap_bio)
+    return seen
+
+
+@pytest.mark.slow
+async def test_server_can_renegotiate_but_not_on_the_loop(tmp_path, certificate_threads):
     source = "import urllib.request\nurllib.request.urlopen('https://site.test/').read()"
     async with renegotiating_server(tmp_path) as http, Node() as node:
         assert (await node.run(source, http=http)).value == b"ok"
-    assert len(seen) == 2
-    assert threading.get_ident() not in seen
+    assert len(certificate_threads) == 2
+    assert threading.get_ident() not in certificate_threads
+
+
+def with_length(content, size):
+    return len(content).to_bytes(size) + content
+
+
+def record_with_a_second_handshake(messages, master_secret):
+    """Return a record of a cipher without encryption: Finished, HelloRequest, ServerHello and Certificate."""
+    hello, finished = messages["write", 2], messages["write", 20]
+    seed = block = b"key expansion" + hello[6:38] + messages["read", 1][6:38]
+    keys = b""
+    for _ in range(2):  # RFC 5246, 5
+        block = hmac.digest(master_secret, block, "sha256")
+        keys += hmac.digest(master_secret, block + seed, "sha256")
+    binding = with_length(messages["read", 20][4:] + finished[4:], 1)
+    extensions = with_length(b"\xff\x01" + with_length(binding, 2) + b"\0\x17\0\0", 2)
+    cipher = hello[39 + hello[38] :][:3]
+    second_hello = b"\2" + with_length(b"\3\3" + bytes(33) + cipher + extensions, 3)
+    content = finished + bytes(4) + second_hello + messages["write", 11]
+    mac = hmac.digest(keys[20:40], bytes(8) + b"\x16\3\3" + with_length(content, 2), "sha1")
+    return b"\x16\3\3" + with_length(content + mac, 2)
+
+
+async def test_certificates_behind_the_end_of_a_handshake_stay_off_the_loop(tmp_path, certificate_threads):
+    serves, trusts = certificate(tmp_path, "site.test")
+    for context in serves, trusts:
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        context.set_ciphers("ECDHE-ECDSA-NULL-SHA:@SECLEVEL=0")
+    serves.keylog_filename = tmp_path / "keys"
+    serves.options |= ssl.OP_NO_TICKET | 1 << 19  # and no encrypt-then-MAC
+    messages = {}
+
+    def keep(_connection, direction, _version, content, message, data):
+        if content == ssl._TLSContentType.HANDSHAKE:
+            messages[direction, int(message)] = bytes(data)
+
+    async def serve(reader, writer):
+        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        tls = serves.wrap_bio(incoming, outgoing, server_side=True)
+        while ("write", 20) not in messages:
+            writer.write(outgoing.read())
+            incoming.write(await reader.read(1 << 16))
+            with contextlib.suppress(ssl.SSLWantReadError):
+                tls.do_handshake()
+        secret = bytes.fromhex((tmp_path / "keys").read_text().split()[-1])
+        writer.write(b"\x14\3\3\0\1\1" + record_with_a_second_handshake(messages, secret))
+        await reader.read(1 << 16)
+        writer.close()
+
+    serves._msg_callback = keep
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        http = Http(f"site.test=127.0.0.1:{server.sockets[0].getsockname()[1]}", tls=trusts)
+        with pytest.raises(BrokenError):
+            await http.get(url="https://site.test/", context=None)
+    assert len(certificate_threads) == 2
+    assert threading.get_ident() not in certificate_threads
 
 
 @pytest.mark.slow

@@ -10,7 +10,8 @@ Invariants:
 3. A call keeps its slot until its function returns, so a guest that cancels calls cannot queue up more.
 4. With "caller", a step ends only after its running plain functions, and a run or a `Sandbox` after its async
    ones too. Its other calls are refused: the caller may close their transaction next.
-5. A plain generator stays in the thread that has made it, beyond its step (`place_streams.py`).
+5. A plain generator stays in the thread that has made it, beyond its step (`place_streams.py`). If that is
+   a thread of ours, a slow closing can outlast the step too.
 
 Tests: `tests/sandbox/test_call_places.py`.
 """

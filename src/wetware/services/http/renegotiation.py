@@ -8,7 +8,8 @@ Invariants:
 1. Each handshake record is processed in a thread, after all earlier data has been delivered. Nothing else
    uses OpenSSL meanwhile.
 2. Writes wait for the end of a renegotiation, during which OpenSSL refuses them.
-3. All renegotiations of a connection together are bounded like its first handshake.
+3. All renegotiations of a connection together are bounded like its first handshake. Only their CPU time is
+   charged: a pooled connection outlives its request.
 
 Tests: `tests/services/test_slow_certificates.py`.
 """
@@ -54,7 +55,11 @@ class RenegotiatingTransport(asyncio.Protocol):
         self.pause_reading = tls.pause_reading
         self.abort = tls.abort
         raw.set_protocol(self)
-        asyncio.get_running_loop().call_soon(self._pass_records)
+
+    def start(self) -> None:
+        """Begin to deliver data. The `TlsTransport` must have its protocol."""
+        # The first handshake's last record may contain the start of another, which OpenSSL still holds.
+        self._begin_step(b"")
 
     # --- for the HTTP connection
     def write(self, data: bytes) -> None:
@@ -112,13 +117,16 @@ class RenegotiatingTransport(asyncio.Protocol):
             record = bytes(self._received[:size])
             del self._received[:size]
             if record[0] == _HANDSHAKE_TYPE:
-                self._raw.pause_reading()
-                self._held = self._held or []
-                self._update_writer()
-                self._step = asyncio.create_task(self._renegotiate(record))
+                self._begin_step(record)
             else:
                 self._tls.get_buffer(size)[:size] = record
                 self._tls.buffer_updated(size)
+
+    def _begin_step(self, record: bytes) -> None:
+        self._raw.pause_reading()
+        self._held = self._held or []
+        self._update_writer()
+        self._step = asyncio.create_task(self._renegotiate(record))
 
     async def _renegotiate(self, record: bytes) -> None:
         self._handshake_bytes += len(record)

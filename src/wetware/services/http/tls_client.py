@@ -52,6 +52,8 @@ async def start_tls(
         outer = RenegotiatingTransport(raw, transport, partial(_in_thread, caller))
     connection.connection_made(cast("asyncio.Transport", outer))  # it has the methods, and not the base
     transport.set_protocol(_Decrypted(connection, transport))
+    if isinstance(outer, RenegotiatingTransport):
+        outer.start()
 
 
 async def _in_thread(caller: Sender | None, step: Callable[[], bool], _received: int) -> bool:
