@@ -125,11 +125,14 @@ async def test_relative_input_is_in_the_working_directory_and_at_the_root(node, 
 
 
 @pytest.mark.slow
-async def test_first_inputs_of_a_sandbox_are_in_its_pwd(project, dirs):
+@pytest.mark.parametrize("options", [{}, {"imports": ["json"]}])
+async def test_first_inputs_of_a_sandbox_are_in_its_pwd(project, dirs, options):
     (project / "hidden").write_text("the host's")
     files = {"a": "input", "hidden": "input"}
-    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project"}, files=files) as box:
+    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project"}, files=files, **options) as box:
+        await box.files.list("/")  # so the interpreter has started before the snippet
         result = await box.run(PRELUDE + "[text('a'), text('hidden'), text('/hidden')]")
+        assert not (await box.run("pass")).stderr
     assert result.value == ["input", "the host's", "input"]
     assert "warning: the input 'hidden' is only at '/hidden'" in result.stderr
     assert not (project / "a").exists()

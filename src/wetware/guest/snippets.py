@@ -128,6 +128,7 @@ class SnippetRunner:
         self._script: Script | None = None
         self._given_variables: dict[str, str] = {}  # by the host; snippets may have changed them since
         self._packages: list[str] | None = None  # the requirements that the host has named
+        self._input_warning = ""  # for the next snippet: the host discards the output of any other request
 
     def install(self) -> None:
         """Patch asyncio to use one shared event loop."""
@@ -188,13 +189,16 @@ class SnippetRunner:
             if request.get("creates_directory"):
                 with contextlib.suppress(OSError):  # the action that changes to it reports this
                     os.makedirs(directory, exist_ok=True)  # noqa: PTH103 - as above
-            _write_all(2, uploads.copy_to_directory(paths, directory).encode(errors="replace"))
+            self._input_warning += uploads.copy_to_directory(paths, directory)
             preload.warn_of_missed_files(paths)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
         open_request(cast("snippet_request.Request", request), self.module.__dict__)
         self.load_inputs(request)
+        if self._input_warning and "action" not in request and (request["source"] or "script" in request):
+            _write_all(2, self._input_warning.encode(errors="replace"))
+            self._input_warning = ""
         if self._inline_figures:
             CALL_LOGS[:] = [CallLog()]
         reply = None
