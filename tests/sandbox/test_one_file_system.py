@@ -1,5 +1,6 @@
 """Snippets, commands and the host see one file system, in which no input and no write is lost."""
 
+import asyncio
 import errno
 import os
 import shutil
@@ -12,6 +13,7 @@ from shared_files import opening_module
 
 from wetware import AsyncSandbox, Dir, LocalError
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
+from wetware.sandbox.session.running_interpreter import RunningInterpreter
 from wetware.wasm.common import abi
 from wetware.wasm.files import file_store
 from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES, FileError
@@ -126,11 +128,15 @@ async def test_relative_input_is_in_the_working_directory_and_at_the_root(node, 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"imports": ["json"]}])
-async def test_first_inputs_of_a_sandbox_are_in_its_pwd(project, dirs, options):
+async def test_first_inputs_of_a_sandbox_are_in_its_pwd(project, dirs, options, monkeypatch):
+    async def start_late(self, *arguments, start=RunningInterpreter.start_up):
+        await asyncio.sleep(0.2)  # the process has loaded its inputs before its first action arrives
+        await start(self, *arguments)
+
+    monkeypatch.setattr(RunningInterpreter, "start_up", start_late)
     (project / "hidden").write_text("the host's")
     files = {"a": "input", "hidden": "input"}
     async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project"}, files=files, **options) as box:
-        await box.files.list("/")  # so the interpreter has started before the snippet
         result = await box.run(PRELUDE + "[text('a'), text('hidden'), text('/hidden')]")
         assert not (await box.run("pass")).stderr
     assert result.value == ["input", "the host's", "input"]
