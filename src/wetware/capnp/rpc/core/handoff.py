@@ -9,6 +9,16 @@ A *giver* passes a capability of a *host* to a *recipient*:
     host      -> recipient   Return(capability)
     recipient -> giver       Disembargo(vine, no id) or Release(vine); the giver then sends Finish to the host
 
+The messages have the field layout of Cap'n Proto version 2, in which `Accept` and `Disembargo` identify an
+embargo by an id. A vat takes part only if it has a `network.Network`. The network-specific fields are `Data`:
+
+    Provide.recipient            a token of 16 bytes, and the recipient's peer id
+    ThirdPartyCapDescriptor.id   the token, a byte with the length of the host's peer id, that id, the giver's
+    Accept.provision             the token, and the giver's peer id
+
+As an extension, a host marks a transferable capability with bit 31, normally padding, in the data section of
+its `senderHosted` descriptor. An identifier without a host names only a route (rule 5).
+
 Invariants:
 
 1. A handoff starts only for an import that its host has marked as transferable. A membrane is not an
