@@ -43,6 +43,11 @@ def test_invalid_address_is_rejected(text):
         parse_address(text)
 
 
+def test_error_for_a_list_with_commas_says_how_to_give_several_addresses():
+    with pytest.raises(LocalError, match="separate them with spaces"):
+        parse_address("a:1,b:1")
+
+
 def test_loopback_wildcard_and_numeric_addresses_are_classified():
     assert is_loopback("127.9.9.9")
     assert is_loopback("::1")

@@ -123,7 +123,10 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         or (found is None and not _is_v6(host))
         or (port is None and default_port is None)
     ):
-        raise LocalError(f"invalid address {text[:80]!r}: use host:port, or [address]:port for IPv6")
+        remedy = "use host:port, or [address]:port for IPv6"
+        if "," in text:
+            remedy += ". For several addresses, repeat the option, or separate them with spaces in a variable"
+        raise LocalError(f"invalid address {text[:80]!r}: {remedy}")
     if int(port or 0) > 0xFFFF:
         raise LocalError(f"invalid address {text[:80]!r}: the port must be at most 65535")
     return Address(host, int(port) if port is not None else default_port or 0)
