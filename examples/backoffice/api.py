@@ -5,7 +5,7 @@ from typing import Any
 
 from wetware.guest.session import granted
 
-uploads, functions, state = granted("uploads"), granted("functions"), granted("state")
+uploads, customers, state = granted("uploads"), granted("customers"), granted("state")
 
 
 async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
@@ -24,17 +24,9 @@ async def route(method: str, path: str, body: bytes) -> tuple[int, str | bytes]:
                 return 422, result["stderr"] or result["reason"]
             output = result["files"].get("output.csv")
             return (422, "the script wrote no output.csv") if output is None else (200, output)
-        case "PUT", ["refunds", order]:
-            amount = json.loads(body)["amount"]
-            if (
-                type(amount) not in (int, float) or not 0 < amount < 1e9
-            ):  # also rejects true, NaN and infinity
-                return 400, "the amount must be a number between 0 and a billion"
-            await functions.start("refund", order, amount, name=f"refund-{order}")
-            return 202, "started"
-        case "GET", ["refunds", order]:
-            result = await functions.result(f"refund-{order}")
-            return (404, "not decided yet") if result is None else (200, result["value"] or result["reason"])
+        case "GET", ["customers", key]:
+            history = await customers[key].events(follow=False)
+            return 200, "".join([f"{number} {text}\n" async for number, text in history])
         case "GET", ["health"]:
             return 200, "ok"
         case "GET", ["report"]:

@@ -1,14 +1,17 @@
-"""The durable function of the back office. `app.toml` grants it the capability `state`."""
+"""The durable function of the back office. `app.toml` grants it the capabilities `bank` and `customers`."""
+# ruff: noqa: F821
 
-from wetware.guest.functions import approve
+from wetware.guest.functions import approve, retrying
 
 
-async def refund(order: str, amount: float) -> str:
-    """Pay a refund; above 100, only if Ada approves."""
-    if amount > 100:
-        decision = await approve("ada", f"Refund {amount} for order {order}?", timeout="3 days")
+async def refund(customer: str, number: int, amount: int, reason: str, needs_approval: bool) -> str:
+    """Pay a refund, if necessary after Ada's approval, and record the outcome."""
+    outcome = "paid"
+    if needs_approval:
+        decision = await approve("ada", f"Refund {amount} to {customer}? {reason}", timeout="3 days")
         if not decision:
-            return f"refused: {decision.reason}"
-    # Version 0 means that the key must not exist, so a turn that is repeated after a crash pays only once.
-    await state.commit(expect={f"paid/{order}": 0}, put={f"paid/{order}": str(amount)})  # noqa: F821
-    return "paid"
+            outcome = f"refused: {decision.reason}"
+    if outcome == "paid":
+        await retrying(bank, max_attempts=10, backoff="5s").pay(customer, number, amount)
+    await retrying(customers, max_attempts=10, backoff="5s").settle(customer, number, outcome)
+    return outcome

@@ -1,8 +1,4 @@
-"""Sums up all refunds. `app.toml` grants the capability `state`, and a job may await at its top level."""
+"""Writes the report. `app.toml` grants `bank` and `state`, and a job may await at its top level."""
 # ruff: noqa: F704, F821, PLE1142
 
-amounts, after = list[float](), ""
-while page := await state.items("paid/", after):
-    amounts += [float(item["value"]) for item in page]
-    after = page[-1]["key"]
-await state.put("report", f"{len(amounts)} refunds, {sum(amounts):.2f} in total")
+await state.put("report", await bank.summary())

@@ -8,11 +8,12 @@ import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import EXAMPLES, Fleet
+from node_fleet import EXAMPLES, Fleet, JsonLinesProcess
 from waiting import block_until
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(600)]
 
+APPLICATION = EXAMPLES / "backoffice"
 SCRIPT = "open('output.csv', 'w').write(open('input.csv').read().upper())"
 REPORT_NOW = """
 import asyncio, wetware
@@ -47,6 +48,9 @@ def cluster(tmp_path):
                 for number in range(3)
             ]
         )
+        fleet.nodes.append(
+            JsonLinesProcess([sys.executable, APPLICATION / "bank.py", tmp_path / "db"], fleet.env)
+        )
         yield fleet
     finally:
         fleet.close()
@@ -57,7 +61,7 @@ def python(fleet, *words):
         [sys.executable, *words], env=fleet.env, capture_output=True, text=True, timeout=400, check=False
     )
     assert done.returncode == 0, done.stderr
-    return done.stdout.split()
+    return done.stdout.strip()
 
 
 def request(url, content=None):
@@ -80,17 +84,20 @@ def test_application_survives_the_loss_of_a_node(cluster):
     def ask(*words):
         return json.loads(cluster.ww(*words, "--json", code=0).stdout)
 
+    def agent(customer, code):
+        return python(cluster, APPLICATION / "agent.py", customer, code)
+
     def deploy():
-        return ask("apply", EXAMPLES / "backoffice" / "app.toml")["parts"][-1]["addresses"]
+        return ask("apply", APPLICATION / "app.toml")["parts"][-1]["addresses"]
 
     addresses = deploy()
     assert deploy() == addresses  # no replica was restarted
     python(cluster, "-c", HAS_THREE_VOTERS)
-    for order, amount in (("small", 20), ("large", 300), ("fraud", 900)):
-        assert request(f"{addresses[0]}/refunds/{order}", {"amount": amount}) == "started"
-    for amount in (True, float("inf"), "5"):
-        with pytest.raises(AssertionError, match="must be a number"):
-            request(f"{addresses[0]}/refunds/odd", {"amount": amount})
+    for customer, amount in (("ann", 20), ("bob", 300), ("fraud", 900)):
+        assert agent(customer, f"await customer.request_refund({amount}, 'tea')") == "1"
+    for amount in ("True", "float('inf')", "'5'", "-1"):
+        assert "Error: " in agent("odd", f"await customer.request_refund({amount}, 'tea')")
+    assert "PermissionError: settle was not granted" in agent("bob", "await customer.settle(1, 'paid')")
     block_until(
         lambda: (
             [each["state"] for each in ask("function", "ls")["functions"]] == ["waiting", "waiting", "done"]
@@ -98,7 +105,7 @@ def test_application_survives_the_loss_of_a_node(cluster):
     )
 
     first, second = ask("service", "ls", "api")["services"][0]["copies"]
-    victim = next(node for node in cluster.nodes if first["process"].endswith(node.peer))
+    victim = next(node for node in cluster.nodes[:3] if first["process"].endswith(node.peer))
     victim.kill()
     api = second["address"]
     if second["process"].endswith(victim.peer):
@@ -109,8 +116,9 @@ def test_application_survives_the_loss_of_a_node(cluster):
     for question in ask("approve")["questions"]:
         words = ["no, this is fraud"] if "fraud" in question["what"] else ["yes", "receipt checked"]
         cluster.ww("approve", question["id"], *words, code=0)
-    assert ask("function", "show", "refund-large", "--wait")["value"] == "paid"
-    assert block_until(lambda: request(f"{api}/refunds/fraud")) == "refused: no, this is fraud"
+    assert ask("function", "show", "refund-bob-1", "--wait")["value"] == "paid"
+    assert ask("function", "show", "refund-fraud-1", "--wait")["value"] == "refused: no, this is fraud"
+    assert request(f"{api}/customers/bob") == "1 requested 300: tea\n2 refund 1 paid\n"
     python(cluster, "-c", REPORT_NOW)
     assert block_until(lambda: request(f"{api}/report")) == "2 refunds, 320.00 in total"
 

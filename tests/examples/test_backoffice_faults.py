@@ -75,8 +75,9 @@ async def scrape_when(node, condition):
 
 async def break_the_application(cluster, client):
     upload = {"csv": "tea,2\n", "script": "price = 5 / 0"}
-    for path, content in (("/uploads/april.csv", upload), ("/refunds/1042", {"amount": 300})):
-        assert (await get(cluster.api, path, method="PUT", body=json.dumps(content).encode())).status == 202
+    body = json.dumps(upload).encode()
+    assert (await get(cluster.api, "/uploads/april.csv", method="PUT", body=body)).status == 202
+    await client.actors["Customer"]["bob"].request_refund(300, "order 1042")
     reports = await client.jobs("reports")
     await reports.use((APPLICATION / "report.py").read_text(), limits={"memory": "512MiB"})
     await reports.add(["quarterly"])
@@ -156,7 +157,7 @@ async def test_each_of_five_injected_faults_raises_an_alert_that_links_to_its_ca
                 "1 job failed in uploads",
                 "1 job cannot start in reports",
             )
-            await visit(page, "overview", *problems, "Refund 300 for order 1042?")
+            await visit(page, "overview", *problems, "Refund 300 to bob? order 1042")
             for kind, cause in CAUSES.items():
                 await page.click(f"[data-kind={kind}]")
                 await visit(page, kind, *cause)
@@ -168,7 +169,7 @@ async def test_each_of_five_injected_faults_raises_an_alert_that_links_to_its_ca
             assert "cannot start in reports" in wrong["work"]
 
             await walk_through_the_other_views(page)
-        assert (await client.functions.wait("refund-1042")).value == "refused: no receipt"
+        assert (await client.functions.wait("refund-bob-1")).value == "refused: no receipt"
 
 
 async def walk_through_the_other_views(page):
@@ -183,9 +184,9 @@ async def walk_through_the_other_views(page):
         (["anna"], ["Peer id"]),
         (["Processes"], ["on 2 nodes"]),
         (["Blobs"], ["CID", "prices.csv"]),
-        (["Approvals"], ["refund-1042"]),
+        (["Approvals"], ["refund-bob-1"]),
         (["Functions"], ["Waits for", "waiting 1"]),
-        (["refund-1042"], ["Waits at", "await approve(", "Source"]),
+        (["refund-bob-1"], ["Waits at", "await approve(", "Source"]),
     ):
         await page.click("a", *steps)
         await visit(page, steps[-1].lower(), *texts)
