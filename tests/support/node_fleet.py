@@ -103,7 +103,7 @@ class JsonLinesProcess:
 
     def told(self, name):
         """Return all events with this name received so far."""
-        while not self._news.empty():
+        while not self._news.empty() and self._news.queue[0] is not None:  # None: it has ended
             self._take(0.001, name)
         return [event for event in self.events if event["event"] == name]
 
