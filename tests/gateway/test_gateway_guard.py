@@ -79,6 +79,21 @@ async def test_every_route_but_the_health_check_needs_a_valid_token(gateway):
                 assert (await http.request(method, path, headers=headers)).status_code == 401, path
 
 
+async def test_no_cache_may_store_a_response_of_a_route(gateway):
+    add_probes(gateway)
+    async with gateway.client() as http:
+        for path, headers, status in [
+            ("/v2/sandboxes", {}, 200),
+            ("/files", {"e2b-sandbox-id": "a"}, 200),
+            ("/stream", {}, 200),
+            ("/health", {}, 200),
+            ("/missing", {}, 404),
+            ("/probe", {"host": "foreign.test"}, 403),
+        ]:
+            async with http.stream("GET", path, headers=headers) as response:
+                assert (response.status_code, response.headers.get("cache-control")) == (status, "no-store")
+
+
 async def test_node_that_refuses_the_gateway_is_not_the_fault_of_a_request(gateway, monkeypatch, caplog):
     async def refuse(*_):
         raise LocalError("node7 is too old")

@@ -158,7 +158,7 @@ async def test_application_sees_no_token_and_answers_its_own_preflight(gateway, 
     answer = await visit(gateway, site, **ours, authorization=f"Bearer {gateway.token}")
     assert answer.status_code == 200
     assert not any(each in answer.text for each in ours.values())
-    assert "private" in answer.headers["cache-control"]
+    assert answer.headers["cache-control"] == "no-cache, private"
     asking = {"origin": "https://app.test", "access-control-request-method": "PUT"}
     answer = await visit(gateway, site, method="OPTIONS", **asking)
     assert (answer.text[:7], "access-control-allow-origin" in answer.headers) == ("OPTIONS", False)

@@ -7,6 +7,7 @@ Invariants:
 3. An access token reaches only the routes of its own sandbox.
 4. A route is cancelled when its client disconnects, or its session ends.
 5. A host name that belongs to an application's port reaches no route. Its visitors have quotas of their own.
+6. No cache may store a response, except an application's.
 
 Tests: `tests/gateway/test_gateway_guard.py`.
 """
@@ -37,7 +38,7 @@ from wetware.tokens.errors import InvalidTokenError
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from starlette.types import ASGIApp, Receive, Scope, Send
+    from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from wetware.gateway.sessions import Sessions
     from wetware.gateway.settings import Settings
@@ -53,6 +54,21 @@ _OUTCOMES: Final = {
     500: "failed",
     **dict.fromkeys((503, 504), "unavailable"),
 }
+
+
+def _uncached(send: Send) -> Send:
+    """Return a `send` whose response no cache may store.
+
+    A proxy does not know that `X-API-Key` and `E2b-Sandbox-Id` choose the account and the sandbox, so it
+    would give the response to every client that requests the same URL.
+    """
+
+    async def send_uncached(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            message = {**message, "headers": [*message.get("headers", ()), (b"cache-control", b"no-store")]}
+        await send(message)
+
+    return send_uncached
 
 
 class Guard:
@@ -95,8 +111,9 @@ class Guard:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer an HTTP request."""
-        exchange, began = Exchange(receive, send), time.monotonic()
+        began = time.monotonic()
         timeout, is_page = self._settings.queue_timeout, self.is_page(scope)
+        exchange = Exchange(receive, send if is_page else _uncached(send))
         queued_until = began + timeout if timeout and is_run_request(scope) and not is_page else 0.0
         has_failed = False
         try:
@@ -116,7 +133,7 @@ class Guard:
             has_failed = status == 500
             # If a response has begun, the server closes the connection, so that it does not look complete.
             if not exchange.status:
-                await response(scope, receive, send)
+                await response(scope, receive, _uncached(send))
         outcome = _OUTCOMES.get(status, "ok" if status < 400 else "invalid")
         if is_page and not has_failed:  # or an application could set off the alerts
             outcome = "visit"
