@@ -64,6 +64,13 @@ def test_gateway_without_options_prints_working_variables_and_replaces_its_token
         assert "Traceback" not in third.log()
 
 
+@pytest.mark.parametrize("command", ["token create a", "template ls", "sandbox ls", "sandbox create"])
+def test_command_without_a_running_gateway_says_to_start_one(fleet, command):
+    usual = fleet.ww(*command.split(), "--ns", "ww")
+    assert b"start one with `ww start`" in usual.stderr
+    assert b"start `ww gateway`" in fleet.ww(*command.split(), code=usual.returncode).stderr
+
+
 def test_operator_sets_a_secret_for_a_token_and_all_processes_log_its_account(
     fleet, tmp_path, real_processes
 ):

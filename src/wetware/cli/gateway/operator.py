@@ -62,11 +62,24 @@ def is_namespace_given() -> bool:
 
 
 def prefer_embedded_node(options: ClientOptions) -> ClientOptions:
-    """Select a local gateway's embedded node, unless the user has chosen a cluster."""
+    """Select a local gateway's embedded node, unless the user has chosen a cluster.
+
+    Raises:
+        UnreachableError: the user has chosen no cluster, and neither a gateway nor a node is running.
+    """
+    from wetware.cluster.net.dialer import UnreachableError
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
-    if not options["peers"] and not is_namespace_given() and RuntimeDirectory().entries(EMBEDDED_NAMESPACE):
+    if options["peers"] or is_namespace_given():
+        return options
+    directory = RuntimeDirectory()
+    if directory.entries(EMBEDDED_NAMESPACE):
         return {**options, "ns": EMBEDDED_NAMESPACE}
+    if not directory.entries():  # the usual advice, `ww start`, gives a node that a gateway would not use
+        raise UnreachableError(
+            f"no gateway or node is running on this machine (searched {directory.path}): start `ww gateway`, "
+            "or set WW_RUNTIME to that of the running one; for a cluster, use `ww start` or --peer"
+        )
     return options
 
 
