@@ -344,7 +344,7 @@ WRONG = {
     ),
     f'(module (import "env" "emscripten_resize_heap" (func)) {COMMAND})': (
         "the program imports env.emscripten_resize_heap, which this host does not provide; it was built by "
-        "Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or with -sSTANDALONE_WASM"
+        "Emscripten for a browser: build it for wasm32-wasip1, as `ww build` does, or with -sSTANDALONE_WASM"
     ),
     f'(module (import "env" "abort" (func)) {COMMAND})': (
         "the program imports env.abort, which this host does not provide; AssemblyScript builds for WASI "
@@ -352,7 +352,7 @@ WRONG = {
     ),
     f'(module (import "env" "mine" (func)) {COMMAND})': (
         "the program imports env.mine, which this host does not provide; link the library that defines it, "
-        "or build for wasm32-wasi instead of a browser"
+        "or build for wasm32-wasip1 instead of a browser"
     ),
     f'(module (import "./x_bg.js" "__wbg_log" (func)) {COMMAND})': (
         "the program imports ./x_bg.js.__wbg_log, which this host does not provide; it was built for a "

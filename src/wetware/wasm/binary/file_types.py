@@ -10,7 +10,7 @@ __all__ = ["SNIFF_BYTES", "describe_file_type", "may_be_python"]
 SNIFF_BYTES: Final = 4096
 """The number of leading bytes that are examined."""
 
-_NATIVE_ADVICE: Final = "compile it with a target such as wasm32-wasi"
+_NATIVE_ADVICE: Final = "compile it with a target such as wasm32-wasip1"
 _DESCRIPTIONS_BY_MAGIC: Final = (
     (b"\x7fELF", f"a native Linux program; {_NATIVE_ADVICE}"),
     (b"\xcf\xfa\xed\xfe", f"a native macOS program; {_NATIVE_ADVICE}"),
@@ -20,7 +20,7 @@ _DESCRIPTIONS_BY_MAGIC: Final = (
     (b"PK\x03\x04", "a zip archive; unpack it first"),
     (b"\xfd7zXZ", "xz data; decompress it first"),
     (b"(\xb5/\xfd", "zstd data; decompress it first"),
-    (b"BC\xc0\xde", "LLVM bitcode; link it with a target such as wasm32-wasi"),
+    (b"BC\xc0\xde", "LLVM bitcode; link it with a target such as wasm32-wasip1"),
     (b"version https://git-lfs", "a Git LFS pointer; `git lfs pull` fetches the program itself"),
 )
 _PYTHON_DESCRIPTION: Final = "Python source; give it a name that ends in .py"

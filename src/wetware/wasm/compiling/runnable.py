@@ -162,7 +162,7 @@ def _missing_import_advice(wanted: Import) -> str:
         case "wasi_unstable":
             return "it was built for WASI preview 0: build it with a current WASI SDK"
         case "wasi":
-            return "it was built for WASI threads: build it for wasm32-wasi without threads"
+            return "it was built for WASI threads: build it for wasm32-wasip1 without threads"
         case "gojs" | "go":
             return "it was built for a browser: build it with GOOS=wasip1 GOARCH=wasm, as `ww build` does"
         case "wbg" | "__wbindgen_placeholder__" | "__wbindgen_externref_xform__":
@@ -171,13 +171,13 @@ def _missing_import_advice(wanted: Import) -> str:
             return _WASM_BINDGEN_ADVICE
         case "env" if _EMSCRIPTEN_IMPORT_PATTERN.match(wanted.name):
             return (
-                "it was built by Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or "
-                "with -sSTANDALONE_WASM"
+                "it was built by Emscripten for a browser: build it for wasm32-wasip1, as `ww build` does, "
+                "or with -sSTANDALONE_WASM"
             )
         case "env" if wanted.name in {"abort", "seed", "trace"}:
             return "AssemblyScript builds for WASI with @assemblyscript/wasi-shim"
         case "env":
-            return "link the library that defines it, or build for wasm32-wasi instead of a browser"
+            return "link the library that defines it, or build for wasm32-wasip1 instead of a browser"
         case module if ":" in module:  # an interface, as Spin's SDK imports them under wasm32-wasip1
             return "make it a component: build it for wasm32-wasip2, or use `wasm-tools component new`"
         case _:
