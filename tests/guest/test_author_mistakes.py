@@ -246,6 +246,20 @@ def test_c_program_with_an_empty_session_gets_a_grant_hint():
     assert (done.returncode, done.stderr) == (0, "")
 
 
+def test_limit_gets_a_hint_with_its_option_unless_the_user_has_set_it(tmp_path):
+    program = tmp_path / "grow.wat"
+    program.write_text(
+        '(module (memory (export "memory") 1) '
+        '(func (export "_start") (drop (memory.grow (i32.const 8000))) unreachable))'
+    )
+    done = ww("run", program)
+    assert done.returncode == 125
+    assert done.stderr.splitlines()[-1] == "hint: this limit is a default: raise it with --memory"
+    done = ww("run", "--memory", "8MiB", program)
+    assert done.returncode == 125
+    assert "hint" not in done.stderr
+
+
 def test_unrelated_failure_gets_no_grant_hint(wat_program):
     assert ww("run", wat_program("exit_7")).stderr == ""
 

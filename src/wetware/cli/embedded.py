@@ -19,13 +19,14 @@ import time
 from typing import TYPE_CHECKING, Literal, cast
 
 from wetware.admin.command_error import CommandError
+from wetware.base.limit_table import LIMITS
 from wetware.base.records import field, record
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
 from wetware.cli.loading import INSPECT_HINT, SERVE_EXAMPLE, translate_load_errors
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError, NotRunnableError
-from wetware.process.reasons import Exited, Trapped, with_backtrace
+from wetware.process.reasons import Exited, Limit, Trapped, with_backtrace
 from wetware.wasm.common.abi import FILETYPE_CHARACTER_DEVICE
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 
@@ -108,7 +109,7 @@ class RunResult:
         reason: the exit reason as text.
         summary: a JSON-serializable summary of the run.
         quiet: whether the exit code is enough (the guest exited by itself, with a code of at most 255).
-        hint: a grant that the program may have lacked; empty if none is known.
+        hint: a grant or a higher limit that the program may have lacked; empty if none is known.
     """
 
     name: str
@@ -266,6 +267,7 @@ async def _load_and_run(
         or (usual and (not lost or isinstance(failure, BrokenPipeError))),
         hint=_missing_grant_hint(request, process, program, reason)
         or _missing_address_hint(request, program, reason)
+        or _default_limit_hint(request, reason)
         or _missing_input_hint(request),
     )
 
@@ -306,6 +308,14 @@ def _missing_address_hint(request: RunRequest, program: Program, reason: ExitRea
     if request.serve is not None or not program.serves_once or not isinstance(reason, Trapped):
         return ""
     return f"this component handles HTTP requests; to serve it, use ww run {SERVE_EXAMPLE}"
+
+
+def _default_limit_hint(request: RunRequest, reason: ExitReason) -> str:
+    """Return a hint that names the option of a limit that the program reached, unless the user has set it."""
+    if not isinstance(reason, Limit) or reason.which not in LIMITS or reason.which in request.limits:
+        return ""
+    limit = LIMITS[reason.which]
+    return "" if limit.default is None else f"this limit is a default: raise it with {limit.flag}"
 
 
 def _missing_input_hint(request: RunRequest) -> str:
