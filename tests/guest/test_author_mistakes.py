@@ -246,6 +246,20 @@ def test_c_program_with_an_empty_session_gets_a_grant_hint():
     assert (done.returncode, done.stderr) == (0, "")
 
 
+def test_limit_gets_a_hint_with_its_option_unless_the_user_has_set_it(tmp_path):
+    program = tmp_path / "grow.wat"
+    program.write_text(
+        '(module (memory (export "memory") 1) '
+        '(func (export "_start") (drop (memory.grow (i32.const 8000))) unreachable))'
+    )
+    done = ww("run", program)
+    assert done.returncode == 125
+    assert done.stderr.splitlines()[-1] == "hint: this limit is a default: raise it with --memory"
+    done = ww("run", "--memory", "8MiB", program)
+    assert done.returncode == 125
+    assert "hint" not in done.stderr
+
+
 def test_unrelated_failure_gets_no_grant_hint(wat_program):
     assert ww("run", wat_program("exit_7")).stderr == ""
 
@@ -344,7 +358,7 @@ WRONG = {
     ),
     f'(module (import "env" "emscripten_resize_heap" (func)) {COMMAND})': (
         "the program imports env.emscripten_resize_heap, which this host does not provide; it was built by "
-        "Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or with -sSTANDALONE_WASM"
+        "Emscripten for a browser: build it for wasm32-wasip1, as `ww build` does, or with -sSTANDALONE_WASM"
     ),
     f'(module (import "env" "abort" (func)) {COMMAND})': (
         "the program imports env.abort, which this host does not provide; AssemblyScript builds for WASI "
@@ -352,7 +366,7 @@ WRONG = {
     ),
     f'(module (import "env" "mine" (func)) {COMMAND})': (
         "the program imports env.mine, which this host does not provide; link the library that defines it, "
-        "or build for wasm32-wasi instead of a browser"
+        "or build for wasm32-wasip1 instead of a browser"
     ),
     f'(module (import "./x_bg.js" "__wbg_log" (func)) {COMMAND})': (
         "the program imports ./x_bg.js.__wbg_log, which this host does not provide; it was built for a "
