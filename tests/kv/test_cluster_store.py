@@ -35,6 +35,18 @@ async def nodes(tmp_path):
         await nodes.stop(name)
 
 
+@pytest.mark.slow
+async def test_founder_that_is_drained_after_the_first_write_leaves_a_working_store(nodes, monkeypatch):
+    monkeypatch.setattr("wetware.kv.operations.MAX_STOP_DELAY_SECONDS", 600.0)
+    store, *_ = await nodes.start("a", "b", "c")
+    await store.put("k", "v")
+    founder = next(name for name in "abc" if (status := nodes.status(name)) and status.leader == status.id)
+    await nodes.running[founder][1].drain(600)
+    await nodes.stop(founder)
+    for node, _ in nodes.running.values():
+        assert (await node.store.get("k")).value == b"v"
+
+
 async def test_standalone_node_persists_its_data(tmp_path):
     async with Node(data=tmp_path) as node:
         version = await node.store.put("a", "1")

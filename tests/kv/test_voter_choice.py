@@ -18,6 +18,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.kv import cluster_store, leader, store_neighbours
 from wetware.kv.core.transaction import Transaction
+from wetware.kv.named_blobs import ReferencedBlobs
 from wetware.kv.replica_guard import RetirementDecision
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -52,6 +53,42 @@ async def restart(host, *, vote):
     host.vote = vote
     await host.start()
     await asyncio.sleep(1)
+
+
+@pytest.mark.parametrize("stopped", range(3))
+def test_member_that_stops_while_the_store_forms_leaves_a_quorum(simulate, stopped):
+    @simulate
+    async def _(world, anna, bert, cleo):
+        host = world.hosts[stopped]
+        await anna.store.commit(WRITE)
+        await world.until(lambda: host.store.own.engine is not None, 60)
+        await host.store.service.operations.wait_for_new_voters(35)
+        await host.crash()
+        other = next(each for each in world.hosts if each.up)
+        await world.until(lambda: len(voters(world)) == 2, 60)
+        await asyncio.sleep(5)  # for the election
+        await other.store.commit(WRITE)
+
+
+def test_stop_waits_for_a_new_voter_that_lacks_blobs_only_within_its_grace(simulate, monkeypatch, caplog):
+    @simulate
+    async def _(world, anna, bert, cleo):
+        await form(world, anna, bert, cleo)
+        clock = asyncio.get_running_loop().time
+        monkeypatch.setattr(ReferencedBlobs, "is_catching_up", True)
+        started = clock()
+        await anna.store.service.operations.wait_for_new_voters(5)
+        assert 5 <= clock() - started < 10
+        assert "a new voter is still fetching" in caplog.text
+
+
+def test_stop_does_not_wait_without_a_third_node(simulate):
+    @simulate
+    async def _(world, anna, bert):
+        await form(world, anna)
+        started = asyncio.get_running_loop().time()
+        await anna.store.service.operations.wait_for_new_voters(35)
+        assert asyncio.get_running_loop().time() == started
 
 
 def test_no_node_creates_a_store_while_one_waits_for_its_seeds(simulate, caplog):

@@ -143,6 +143,10 @@ class KvExtension(Extension):
             await quota.refresh()
         return store_metrics(self.store)
 
+    async def finish_work(self, grace: float) -> None:
+        if self._has_created_store and (operations := self.store.service.operations) is not None:
+            await operations.wait_for_new_voters(grace)
+
     async def drain(self) -> None:
         self._is_node_stopping = True
 

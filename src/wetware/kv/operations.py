@@ -1,15 +1,17 @@
-"""Operations on the embedded store: status, removal of members, recovery and readiness."""
+"""Operations on the embedded store: status, removal of members, recovery, readiness and stopping."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.core.versions import check_cluster_version
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core import keyspace
 from wetware.kv.core.group import (
+    DEFAULT_VOTER_COUNT,
     ETCD_STORE_ID,
     VOTER_LOST_AFTER_SECONDS,
     ReplicaState,
@@ -30,6 +32,12 @@ __all__ = ["Operations"]
 REPORT_TIMEOUT_SECONDS: Final = 2.0
 READY_TIMEOUT_SECONDS: Final = 3.0
 STORE_SWITCH_TIMEOUT_SECONDS: Final = 15.0
+MAX_STOP_DELAY_SECONDS: Final = 15.0
+"""How long a stopping node waits for new voters. Its work may have taken the grace period already."""
+_STOP_POLL_INTERVAL_SECONDS: Final = 0.1
+_CATCHING_UP: Final = "it is still fetching the blobs that the store references: replace no other node yet"
+
+_log: Final = logging.getLogger("wetware.store")
 
 
 class Operations:
@@ -48,9 +56,7 @@ class Operations:
         sizes = {} if space is None else {"revision": space.revision, "keys": len(space), "bytes": space.size}
         problems = [*own.problems(), *self._neighbours.policy_problems()]
         if self._store.blobs.is_catching_up:
-            problems.append(
-                "it is still fetching the blobs that the store references: replace no other node yet"
-            )
+            problems.append(_CATCHING_UP)
         if own.engine is not None and own.engine.node.member.is_leader():  # all replicas have the same size
             problems += size_warnings(own.engine.keyspace.size, keyspace.MAX_STORE_BYTES)
         passed_over = [] if own.leader is None else sorted(own.leader.passed_over)
@@ -221,6 +227,42 @@ class Operations:
                 f"{len(left)} voters reachable): first add a node, or remove the unreachable voters"
             )
         await (await self._neighbours.member(reachable[0]["peer"])).remove(member=member)
+
+    async def wait_for_new_voters(self, grace: float) -> None:
+        """Delay this node's stop while the store is gaining the voters with which it can lose a node."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + min(grace, MAX_STOP_DELAY_SECONDS)
+        while grace and (reason := await self._needed_reason()):
+            if loop.time() >= deadline:
+                _log.warning("this node stops although %s: start it again if the store is unusable", reason)
+                return
+            await asyncio.sleep(_STOP_POLL_INTERVAL_SECONDS)
+
+    async def _needed_reason(self) -> str:
+        """Return why the store needs this member for a moment longer; "" if waiting would not help."""
+        own, neighbours = self._store.own, self._neighbours
+        if own.engine is None or own.state is None or own.failure:
+            return ""
+        status, abstaining = own.engine.node.status(), neighbours.abstaining()
+        willing = {
+            peer: copy.member
+            for peer, copy in neighbours.replicas().items()
+            if copy.store in ("", own.state.store) and peer not in abstaining
+        }
+        if len(willing) < DEFAULT_VOTER_COUNT or not set(willing.values()).issuperset(status.voters):
+            return ""
+        if len(status.voters) < DEFAULT_VOTER_COUNT:
+            return f"the store has only {len(status.voters)} of {DEFAULT_VOTER_COUNT} voters"
+        others = [peer for peer, member in willing.items() if member in status.voters and member != status.id]
+        if own.is_voter and any(await asyncio.gather(*map(self._is_catching_up, others))):
+            return "a new voter is still fetching the store's blobs"
+        return ""
+
+    async def _is_catching_up(self, peer: str) -> bool:
+        with contextlib.suppress(WetwareError, TimeoutError):
+            async with asyncio.timeout(REPORT_TIMEOUT_SECONDS):
+                return _CATCHING_UP in list((await (await self._neighbours.member(peer)).report()).problems)
+        return False
 
     async def not_ready_reason(self) -> str:
         """Return why this node is not ready, or "" once its replica has caught up.
