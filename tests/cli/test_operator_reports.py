@@ -1,7 +1,8 @@
 """What `ww kv status`, `ww doctor` and the tables of work tell an operator, given the nodes' responses."""
 
+import asyncio
 from types import SimpleNamespace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
@@ -9,6 +10,7 @@ from wetware.admin.kv_status import read_status
 from wetware.admin.nodes import NodeRow
 from wetware.cli.account import Report
 from wetware.cli.cluster.checks import CLUSTER_CHECKS
+from wetware.cli.kv import members
 from wetware.cli.kv.members import StatusResult
 from wetware.cli.results import Table
 from wetware.cli.work import listing
@@ -30,6 +32,16 @@ async def shown(member, **known):
     row, _ = await Operations(Mock(), neighbours)._query("p")
     status = await status_of(row | known)
     return StatusResult("s", status.nodes, ()).output_blocks()[0].rows[0][2:], status.problems
+
+
+@pytest.mark.parametrize("count", [3, 4])
+def test_removal_that_leaves_two_voters_warns(monkeypatch, capsys, count):
+    rows = ({"name": f"n{n}", "member": n + 1, "role": "voter", "reachable": True} for n in range(count))
+    monkeypatch.setattr(members, "read_status", AsyncMock(return_value=asyncio.run(status_of(*rows))))
+    monkeypatch.setattr(members, "cluster_query", MagicMock())
+    monkeypatch.setattr("wetware.kv.store_of", lambda _: AsyncMock())
+    members.remove.callback(node="n0")
+    assert ("needs both" in capsys.readouterr().err) == (count == 3)
 
 
 async def test_member_that_refuses_is_not_called_a_spare():

@@ -27,6 +27,10 @@ _VOTE_NOTES: Final = {
     "no": "has --no-vote",
     "undialable": "cannot be dialled, so it is chosen as a voter only with --vote",
 }
+_TWO_VOTERS_WARNING: Final = (
+    "warning: unless a third node joins, the store needs both of its remaining voters: to retire one of "
+    "them, run `ww kv remove` before you stop it"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +129,9 @@ def remove(*, node: str, **options: Any) -> SilentResult:
             # For etcd, the node responds with the right advice.
             member = 0 if found.store == "etcd" else _find_member_id(node, found.nodes)
             await store.capability.remove_member(member=member)
+            left = [row for row in found.nodes if row["member"] != f"{member:x}"]
+            if sum(row["role"] in ("leader", "voter") for row in left) == len(left) == 2:
+                click.echo(_TWO_VOTERS_WARNING, err=True)
 
     asyncio.run(request())
     return SilentResult()
