@@ -182,6 +182,22 @@ async def f():
         assert "their replies took needed space" in (await rig.warnings())[-1]
 
 
+@pytest.mark.slow
+async def test_checkpoint_that_waits_for_space_reports_why_and_can_be_cancelled(tmp_path, monkeypatch):
+    monkeypatch.setattr("wetware.work.node.function_step.RELEASE_DELAY_SECONDS", 3600.0)
+    source = "async def f():\n    await app.do(1, 2_000_000)\n    await checkpoint()"
+    async with function_node(tmp_path, policy=allowing('blobs = "20MiB"')) as rig:
+        await rig.start(source)
+
+        async def names_the_quota():
+            return "may keep 20 MiB" in str((await rig.functions.state("f")).stays)
+
+        await until(names_the_quota)
+        assert (await rig.warnings())[0].startswith("cannot save the function: an account may keep 20 MiB")
+        await rig.functions.cancel("f")
+        assert not (await rig.functions.wait("f")).ok
+
+
 CONCURRENT = """
 import asyncio
 
