@@ -34,6 +34,7 @@ class KeyedView:
         return f"<key {self._key!r} of {self._target!r}>"
 
 
-async def _call_with_key(view: KeyedView, method: str, /, *args: object, **named: object) -> object:
+def _call_with_key(view: KeyedView, method: str, /, *args: object, **named: object) -> Awaitable[object]:
+    """Return the capability's own call, which has the checks for a missing `await`."""
     function = cast("Callable[..., Awaitable[object]]", getattr(view._target, method))  # noqa: SLF001 - of this file
-    return await function(view._key, *args, **named)  # noqa: SLF001 - as above
+    return function(view._key, *args, **named)  # noqa: SLF001 - as above
