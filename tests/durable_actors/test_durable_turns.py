@@ -307,6 +307,35 @@ async def test_task_that_a_turn_leaves_is_cancelled_with_a_warning(node, capfd):
     assert await accounts["other"].deposit(0) == 100
 
 
+class Forgetful:
+    def __init__(self):
+        self.count = 0
+
+    async def add(self):
+        self.count += 1
+        return self.count
+
+    async def forget(self, how):
+        self.count += 1
+        if how == "other":
+            keyed.actor("other").add()
+        elif how == "own":
+            self.add()
+        elif how == "tested" and self.add():
+            return
+        else:
+            self.add().close()
+
+
+@pytest.mark.parametrize("how", ["other", "own", "tested"])
+async def test_method_that_drops_a_call_fails_and_leaves_its_key_unchanged(node, how):
+    key = (await node.actors.register(Forgetful))["a"]
+    with pytest.raises(RuntimeError, match=r"add `await` in line \d+ of forget"):
+        await key.forget(how)
+    await key.forget("on purpose")
+    assert await key.add() == 2
+
+
 LEFT = []
 """What earlier turns of a process have left behind, as functions that let it run."""
 

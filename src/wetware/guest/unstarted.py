@@ -6,6 +6,7 @@ for the program's author, and no security check.
 A truth test raises only if it also discards the call. A call that is stored anywhere may still be awaited.
 A task runs without `await`, so testing it raises only if it can wait for an answer, such as an approval.
 Other programs get one check only: the truth test of a call to a granted function or object.
+A durable actor's method also fails at a statement that discards a call.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from types import FrameType
 
 __all__ = ["first_problem", "install", "note_ignored_exit", "note_result", "refuse_as_condition", "watch"]
+__all__ += ["refuse_discarded_calls"]
 
 _RUNTIME_FOLDERS: Final = ("/wetware/", "/asyncio/")
 _ORIGIN_FRAMES: Final = 2
@@ -37,6 +39,7 @@ _ORIGIN_FRAMES: Final = 2
 _MONITORING_TOOL: Final = 4
 """An id that `sys.monitoring` does not reserve for debuggers, profilers or coverage."""
 _TRUTH_TEST: Final = opcode.opmap.get("TO_BOOL")
+_DISCARD: Final = opcode.opmap["POP_TOP"]
 _MAX_NESTING: Final = 8
 _MAIN_TASK_RUNNERS: Final = ("Runner.run", "GuestLoop.run_task")
 """The functions whose variable `task` is a program's main task."""
@@ -66,6 +69,7 @@ class _ExcusedName(str):
 
 class _Watch:
     is_active = False
+    refuses_discarding = False
     problem: str | int = ""
     main_task: object = None
     questions: tuple[object, ...] = ()
@@ -82,6 +86,14 @@ def install(host_calls: tuple[CodeType, ...]) -> None:
     vars(warnings)["_warn_unawaited_coroutine"] = _on_dropped_call
 
 
+def refuse_discarded_calls() -> None:
+    """Raise at each statement that discards a call, or tests it for truth.
+
+    Unlike `watch`, this suits a process that serves many callers: it blames only the code that is running.
+    """
+    _watch.refuses_discarding = True
+
+
 def _on_dropped_call(call: CoroutineType[object, object, object]) -> None:
     if type(call.__name__) is _ExcusedName:
         return
@@ -90,8 +102,15 @@ def _on_dropped_call(call: CoroutineType[object, object, object]) -> None:
     dropped_at = [(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)] if frame else []
     origin = call.cr_origin
     is_problem = _note_call(origin or dropped_at) if _watch.is_active else call.cr_code in _watch.host_calls
-    if is_problem and frame is not None and frame.f_code.co_code[frame.f_lasti] == _TRUTH_TEST:
-        _raise_at_next_instruction(frame)
+    if frame is not None:
+        instruction = frame.f_code.co_code[frame.f_lasti]
+        is_refused = _watch.refuses_discarding and not _is_of_runtime(frame.f_code.co_filename)
+        if instruction == _TRUTH_TEST and (is_problem or is_refused):
+            _raise_at_next_instruction(frame, _tested_without_await(frame))
+        elif instruction == _DISCARD and is_refused:
+            place = _describe_line(*dropped_at[0])
+            problem = f"a call never started: use `keyed.send`, or add `await` in {place}"
+            _raise_at_next_instruction(frame, LocalError(problem))
     # Called from here, Python's own function would blame this line instead of the program's.
     message = f"coroutine '{call.__qualname__}' was never awaited"
     if origin is not None:
@@ -162,14 +181,13 @@ def _tested_without_await(frame: FrameType) -> LocalError:
     return LocalError(f"a call was tested for truth, but not awaited: add `await` in {place}")
 
 
-def _raise_at_next_instruction(frame: FrameType) -> None:
-    """Keep a frame from acting on a call that it has tested for truth. A coroutine is always true.
+def _raise_at_next_instruction(frame: FrameType, error: LocalError) -> None:
+    """Keep a frame from continuing after it has discarded a call, or tested it for truth.
 
     The caller is a finalizer, whose own exception Python would ignore.
     """
     if sys.version_info >= (3, 12):  # always, in a guest
         monitoring, code = sys.monitoring, frame.f_code
-        error = _tested_without_await(frame)
         _claim_monitoring_tool()
 
         def stop(_code: CodeType, _offset: int) -> None:
@@ -313,13 +331,17 @@ def first_problem() -> str | int:
 def _note_call(origin: Iterable[tuple[str, int, str]]) -> bool:
     """Record a call that never started. Return False if the runtime has made it, and not the program."""
     for file, line, function in origin:
-        if not any(folder in f"/{file}" for folder in _RUNTIME_FOLDERS):
+        if not _is_of_runtime(file):
             place = _describe_line(file, line, function)
             _watch.problem = _watch.problem or (
                 f"a call never started: `close()` it if that is intended, or add `await` in {place}"
             )
             return True
     return False
+
+
+def _is_of_runtime(file: str) -> bool:
+    return any(folder in f"/{file}" for folder in _RUNTIME_FOLDERS)
 
 
 def _note_generator(code: CodeType) -> None:

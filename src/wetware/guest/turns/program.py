@@ -29,6 +29,7 @@ from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.guest.turns.effects import TURN, Effects, RefusedEffectError
 from wetware.guest.turns.state import StateFormat
+from wetware.guest.unstarted import refuse_discarded_calls
 from wetware.schema.actors_capnp import Turns_Server
 from wetware.spawn.calls.error_replies import RESULT_PROBLEM, error_for_guest, error_reply, reply_for_creator
 from wetware.spawn.calls.object_server import ExportedObject
@@ -256,4 +257,5 @@ def main(classes: list[list[str]], modules: list[str], actor_grants: list[str]) 
     for module in modules:
         importlib.import_module(module)
     TYPED_GRANTS.update([OWN_CLASS_GRANT, *actor_grants])
+    refuse_discarded_calls()
     asyncio.run(_serve(_TurnServer(kind, errors, modules)))
