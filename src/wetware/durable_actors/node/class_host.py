@@ -326,7 +326,7 @@ class ClassHost:
         if (renewal := renewal_for(request, seen, self._node.clock())) is not None:
             return renewal
         if request.method == SHOW_METHOD and not seen.state:
-            outcome = failure(f"{request.name} has no key {request.key!r}", "LookupError")
+            outcome = failure(f"the class {request.name} has no key {request.key!r}", "LookupError")
         else:
             call.has_run = True
             outcome = await self._run_method(replica, Turn(request, seen, is_read_only=True))
