@@ -110,6 +110,12 @@ def test_other_modules_of_the_user_are_reduced_too(reduce, evaluate):
     assert evaluate(files, "Room.size, Room().own_size()") == "1 2"
 
 
+@pytest.mark.parametrize("names", ["*", "json"])
+def test_module_that_another_module_of_the_user_has_imported_is_available(reduce, evaluate, names):
+    source = f"from shop_lib import {names}\nclass Room:\n    def get(self): return json.dumps([1])"
+    assert evaluate(reduce(source, shop_lib="import json"), "Room().get()") == "[1]"
+
+
 def test_definition_that_has_run_is_sent(reduce, evaluate):
     source = """
         if True:

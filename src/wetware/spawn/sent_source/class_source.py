@@ -141,12 +141,9 @@ class _Selection:
             for source, member, text in _imports_of(statement.node, module, name, value):
                 is_imported = True
                 self._select(module, statement, text)
-                is_module = inspect.ismodule(value)
-                if self.is_own(vars(value)["__name__"] if is_module else source, name, user):
-                    if is_module:
-                        raise _refusal(
-                            name, user, "it is a whole module: use `from ... import` for its parts"
-                        )
+                if inspect.ismodule(value) and self.is_own(vars(value)["__name__"], name, user):
+                    raise _refusal(name, user, "it is a whole module: use `from ... import` for its parts")
+                if self.is_own(source, name, user):  # also for a module that it has imported
                     self.add(source, member, user)
         return is_imported
 
