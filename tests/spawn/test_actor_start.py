@@ -104,6 +104,13 @@ async def test_missing_or_malformed_import_is_refused_before_a_spawn(isolation):
             await node.actor(Probe, imports="json", isolation=isolation)
 
 
+@MODES
+async def test_import_that_fails_only_in_the_guest_fails_the_start(isolation):
+    async with Node() as node:
+        with pytest.raises((NotRunnableError, ImportError), match=r"No module named 'json\.decodr'"):
+            await node.actor(Probe, imports=["json.decodr"], isolation=isolation)
+
+
 async def test_warm_up_leaves_no_trace_in_another_program():
     source = (
         "from wetware.spawn.calls.actor_role import IN_ACTOR, THIS_ACTOR as actor\n"

@@ -18,6 +18,12 @@ async def test_invalid_name_is_refused_before_anything_is_stored(option):
             await call(SOURCE, **{option: ["one, two"]})
 
 
+async def test_missing_module_in_imports_is_refused_before_anything_is_stored():
+    for call in (Jobs(None, "queue").use, Functions(None).start, Functions(None).register):
+        with pytest.raises(LocalError, match="jsno cannot be imported ahead"):
+            await call(SOURCE, imports=["json", "jsno"], isolation="process")
+
+
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_function_that_exceeds_its_output_has_no_value(tmp_path, caplog):

@@ -19,7 +19,7 @@ from wetware.guest.failed_tasks import watch_tasks
 from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
-from wetware.spawn.calls.actor_role import IN_ACTOR, THIS_ACTOR
+from wetware.spawn.calls.actor_role import IMPORTS_VARIABLE, IN_ACTOR, THIS_ACTOR
 from wetware.spawn.calls.error_replies import traceback_of
 from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.typed import bind
@@ -52,6 +52,9 @@ class _Loader:
             raise LookupError("this actor is still starting: request its capability again")
         self.is_loaded.set()
         try:
+            # A node that cannot preload them for an isolated process only logs that.
+            for module in getattr(sys.modules["__main__"], IMPORTS_VARIABLE, ()):
+                importlib.import_module(module)
             kind, *errors = [getattr(importlib.import_module(at), name) for at, name in names]
         except Exception as error:  # noqa: BLE001 - a module may raise anything
             return _failure(error)

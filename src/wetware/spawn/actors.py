@@ -28,7 +28,7 @@ from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.spawn.actor_help import ActorDoc, ActorMethod, method_names
 from wetware.spawn.arguments import check_values
-from wetware.spawn.calls.actor_role import IN_ACTOR, STOP
+from wetware.spawn.calls.actor_role import IMPORTS_VARIABLE, IN_ACTOR, STOP
 from wetware.spawn.calls.call_errors import builtin_error, checked_errors, remote_traceback
 from wetware.spawn.calls.exports import ROUTE, Proxy
 from wetware.spawn.calls.handles import Conventions
@@ -217,7 +217,8 @@ async def start_actor(
     program = None
     if not IN_ACTOR[0]:
         files = files_for_classes(classes, has_packages=bool(packages))
-        files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + _MAIN_SOURCE
+        listed = f"{IMPORTS_VARIABLE} = {[*map(str, imports)]!r}\n".encode() if imports else b""
+        files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + listed + _MAIN_SOURCE
         if bundle is not None and (packages or imports):
             program = await bundle(files, packages, imports)
         else:
