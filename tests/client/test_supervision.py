@@ -39,6 +39,7 @@ def test_invalid_settings_and_events_are_rejected():
         lambda: Supervision({"a": "sometimes"}),
         lambda: Supervision({}, intensity=-1),
         lambda: Supervision({}, period=0),
+        lambda: Supervision({}, period="soon"),
         lambda: Backoff(first=2, most=1),
     ):
         with pytest.raises(LocalError):

@@ -46,6 +46,7 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
 from wetware.base.backoff import exponential_delay
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import InternalError, LocalError
 from wetware.pool.core.child_history import ChildHistory
 from wetware.spawn.tree_status import TreeStatus, combine
@@ -194,6 +195,7 @@ class Supervision:
                     f"child {name!r} has the unknown restart policy {restart!r}: use one of "
                     f"{', '.join(get_args(Restart))}"
                 )
+        period = to_seconds("period", period)
         if intensity < 0 or period <= 0:
             raise LocalError("intensity must be 0 or more, and period must be a positive number of seconds")
         if max_failures is not None and (type(max_failures) is not int or max_failures < 0):
