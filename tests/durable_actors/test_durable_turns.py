@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import sys
 import threading
+import time
 from decimal import Decimal
 
 import pytest
@@ -315,6 +316,9 @@ class Forgetful:
         self.count += 1
         return self.count
 
+    def remind(self, delay):
+        keyed.send(self.add, delay=delay)
+
     async def forget(self, how):
         self.count += 1
         if how == "other":
@@ -334,6 +338,12 @@ async def test_method_that_drops_a_call_fails_and_leaves_its_key_unchanged(node,
         await key.forget(how)
     await key.forget("on purpose")
     assert await key.add() == 2
+
+
+async def test_alarm_with_a_unix_time_as_its_delay_is_refused(node):
+    key = (await node.actors.register(Forgetful))["a"]
+    with pytest.raises(RuntimeError, match="that is a Unix time"):
+        await key.remind(time.time() + 60)
 
 
 LEFT = []

@@ -1,5 +1,7 @@
 """Options of queues and functions that would make their source code fail."""
 
+import time
+
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import TENANT, tenant_cluster
@@ -22,6 +24,11 @@ async def test_missing_module_in_imports_is_refused_before_anything_is_stored():
     for call in (Jobs(None, "queue").use, Functions(None).start, Functions(None).register):
         with pytest.raises(LocalError, match="jsno cannot be imported ahead"):
             await call(SOURCE, imports=["json", "jsno"], isolation="process")
+
+
+async def test_unix_time_as_a_delay_is_refused():
+    with pytest.raises(LocalError, match="that is a Unix time"):
+        await Jobs(None, "queue").add(["a"], delay=time.time() + 60)
 
 
 @pytest.mark.slow

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 import sys
-from typing import TYPE_CHECKING, SupportsFloat
+import time
+from typing import TYPE_CHECKING, Final, SupportsFloat
 
 from wetware.base.units import MAX_DURATION_SECONDS, parse_duration
 from wetware.errors import LocalError
@@ -12,7 +13,9 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-__all__ = ["check_names", "positive_count", "to_seconds"]
+__all__ = ["check_names", "delay_seconds", "positive_count", "to_seconds"]
+
+_YEAR_SECONDS: Final = 365 * 86400.0
 
 
 def check_names(
@@ -57,4 +60,12 @@ def to_seconds(name: str, given: object, minimum: float = 0, maximum: float = MA
     if not minimum <= seconds <= maximum:
         end = {math.inf: "any length", MAX_DURATION_SECONDS: "100 years"}.get(maximum, f"{maximum:g} seconds")
         raise LocalError(f"invalid {name} {given!r:.60}: use a duration from {minimum:g} seconds to {end}")
+    return seconds
+
+
+def delay_seconds(given: object, maximum: float = MAX_DURATION_SECONDS) -> float:
+    """Like `to_seconds`, but refuse a Unix time, with which the delayed work would silently never run."""
+    seconds = to_seconds("delay", given, maximum=maximum)
+    if isinstance(given, int | float) and abs(seconds - time.time()) < _YEAR_SECONDS:
+        raise LocalError(f"invalid delay {given!r}: that is a Unix time, so subtract `time.time()` from it")
     return seconds

@@ -21,7 +21,7 @@ from wetware.base.guest_protocol.turns import (
     READ_ONLY_MARK,
     checked_key,
 )
-from wetware.base.keyword_arguments import to_seconds
+from wetware.base.keyword_arguments import delay_seconds
 from wetware.base.typed_values.calls import encode_typed_call
 from wetware.base.typed_values.packing import pack
 from wetware.base.values import plain_data
@@ -94,7 +94,7 @@ def send(
         options = [option for option, is_set in (("delay", delay != 0), ("name", name is not None)) if is_set]
         _check_signature(turn, method_name, args, named, options)
     label = "" if name is None else checked_key(name, "name")
-    seconds = 0.0 if _is_negative(delay) else to_seconds("delay", delay, maximum=MAX_DELAY_SECONDS)
+    seconds = 0.0 if _is_negative(delay) else delay_seconds(delay, MAX_DELAY_SECONDS)
     arguments = encode_typed_call(args, named)
     if label not in turn.messages and label not in turn.cancelled:
         turn.check_has_room()

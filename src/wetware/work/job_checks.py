@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
-from wetware.base.keyword_arguments import to_seconds
+from wetware.base.keyword_arguments import delay_seconds
 from wetware.base.system.host_paths import open_host_path
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
@@ -103,7 +103,7 @@ def due_time(delay: float | str | dt.timedelta | dt.datetime, now: float) -> flo
         if delay.utcoffset() is None:
             raise LocalError(f"invalid delay {delay}: give the time a zone, as `datetime.now(UTC)` does")
         delay = max(0.0, delay.timestamp() - now)
-    return now + seconds if (seconds := to_seconds("delay", delay)) else 0.0
+    return now + seconds if (seconds := delay_seconds(delay)) else 0.0
 
 
 def check_group(group: object) -> None:
