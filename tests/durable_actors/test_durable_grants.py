@@ -4,6 +4,7 @@ import asyncio
 import time
 from decimal import Decimal
 from functools import partial
+from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -254,7 +255,7 @@ async def f():
 
 
 @pytest.mark.slow
-async def test_repeated_function_changes_the_state_once(cluster):
+async def test_repeated_function_changes_the_state_once(cluster, monkeypatch):
     client = cluster.client
     opened = []
 
@@ -265,8 +266,10 @@ async def test_repeated_function_changes_the_state_once(cluster):
     await (await client.reached()).cap_store.set("cluster/gate", wetware.exported(gate))
     carts = await client.actors.register(Cart)
     held = {"cart": carts["a"], "carts": carts, "gate": "cluster/gate"}
-    await client.functions.start(FUNCTION, name="f", capabilities=held)
-    assert not (await client.functions.wait("f")).ok
+    with monkeypatch.context() as patch:  # a sweep during the second turn would delete the first's receipts
+        patch.setattr("wetware.durable_actors.node.hosts.sweep_held_receipts", AsyncMock())
+        await client.functions.start(FUNCTION, name="f", capabilities=held)
+        assert not (await client.functions.wait("f")).ok
     assert await held_receipts(cluster.nodes[0]) == 4
     opened.append(True)
     await client.functions.retry("f")  # its journal is gone, so only the receipt can answer
