@@ -4,6 +4,7 @@ import asyncio
 import time
 from decimal import Decimal
 from functools import partial
+from unittest.mock import AsyncMock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -102,6 +103,31 @@ async def test_holder_cannot_choose_the_idempotency_key(node):
     raw = HostObject(hook_of(carts["a"].capability))
     replies = [await raw.call(method="add", arguments=b'[["x"],{}]', number="0" * 32) for _ in range(2)]
     assert [plain_data.decode(bytes(each.result)) for each in replies] == [1, 2]
+
+
+async def test_events_of_a_granted_key_can_be_read_with_or_without_await(node):
+    carts = await node.actors.register(Cart)
+    await carts["a"].add("tea")
+    source = """
+import asyncio
+found = []
+for key in cart, carts["a"]:
+    found += [value async for _, value in key.events(follow=False)]
+    found += [value async for _, value in await key.events(follow=False)]
+    found += [value async for _, value in await asyncio.create_task(key.events(follow=False))]
+    found.append((await anext(events := key.events()))[1])
+    await events.aclose()
+    await key.events().aclose()
+found
+"""
+    result = await node.run(source, capabilities={"cart": carts["a"], "carts": carts})
+    assert (result.value, result.stderr) == (["tea"] * 8, "")
+
+
+async def test_call_of_a_granted_class_cannot_be_tested_without_await(node):
+    carts = await node.actors.register(Cart)
+    result = await node.run("if carts['a'].read():\n    print('true')", capabilities={"carts": carts})
+    assert (result.stdout, "tested for truth, but not awaited" in result.stderr) == ("", True)
 
 
 async def test_leash_on_a_key_or_a_class_applies_its_rules(node):
@@ -229,7 +255,7 @@ async def f():
 
 
 @pytest.mark.slow
-async def test_repeated_function_changes_the_state_once(cluster):
+async def test_repeated_function_changes_the_state_once(cluster, monkeypatch):
     client = cluster.client
     opened = []
 
@@ -240,8 +266,10 @@ async def test_repeated_function_changes_the_state_once(cluster):
     await (await client.reached()).cap_store.set("cluster/gate", wetware.exported(gate))
     carts = await client.actors.register(Cart)
     held = {"cart": carts["a"], "carts": carts, "gate": "cluster/gate"}
-    await client.functions.start(FUNCTION, name="f", capabilities=held)
-    assert not (await client.functions.wait("f")).ok
+    with monkeypatch.context() as patch:  # a sweep during the second turn would delete the first's receipts
+        patch.setattr("wetware.durable_actors.node.hosts.sweep_held_receipts", AsyncMock())
+        await client.functions.start(FUNCTION, name="f", capabilities=held)
+        assert not (await client.functions.wait("f")).ok
     assert await held_receipts(cluster.nodes[0]) == 4
     opened.append(True)
     await client.functions.retry("f")  # its journal is gone, so only the receipt can answer

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import sys
 import threading
+import time
 from decimal import Decimal
 
 import pytest
@@ -305,6 +306,44 @@ async def test_task_that_a_turn_leaves_is_cancelled_with_a_warning(node, capfd):
         lambda: printed.append(capfd.readouterr().err) or "has left tasks running" in "".join(printed)
     )
     assert await accounts["other"].deposit(0) == 100
+
+
+class Forgetful:
+    def __init__(self):
+        self.count = 0
+
+    async def add(self):
+        self.count += 1
+        return self.count
+
+    def remind(self, delay):
+        keyed.send(self.add, delay=delay)
+
+    async def forget(self, how):
+        self.count += 1
+        if how == "other":
+            keyed.actor("other").add()
+        elif how == "own":
+            self.add()
+        elif how == "tested" and self.add():
+            return
+        else:
+            self.add().close()
+
+
+@pytest.mark.parametrize("how", ["other", "own", "tested"])
+async def test_method_that_drops_a_call_fails_and_leaves_its_key_unchanged(node, how):
+    key = (await node.actors.register(Forgetful))["a"]
+    with pytest.raises(RuntimeError, match=r"add `await` in line \d+ of forget"):
+        await key.forget(how)
+    await key.forget("on purpose")
+    assert await key.add() == 2
+
+
+async def test_alarm_with_a_unix_time_as_its_delay_is_refused(node):
+    key = (await node.actors.register(Forgetful))["a"]
+    with pytest.raises(RuntimeError, match="that is a Unix time"):
+        await key.remind(time.time() + 60)
 
 
 LEFT = []
