@@ -103,6 +103,45 @@ async def test_call_waits_while_no_node_is_running(fleet):
         assert [name async for _, name in account.events(follow=False)] == ["before", "during"]
 
 
+class Gate:
+    """A worker's method that returns only once the test opens it."""
+
+    def __init__(self):
+        self.was_reached = asyncio.Event()
+        self.is_open = asyncio.Event()
+
+    async def wait(self):
+        self.was_reached.set()
+        await self.is_open.wait()
+
+
+@pytest.mark.parametrize("is_job_on_the_node", [True, False], ids=["job", "call to a worker"])
+async def test_calls_go_on_while_a_stopping_node_waits_for_other_work(fleet, is_job_on_the_node):
+    async with cluster(fleet, replicas=1) as (nodes, clients):
+        number = await host_of_replica(nodes, clients[0])
+        elsewhere = others(number)[0]
+        node, client, gate = nodes.running[number], clients[elsewhere], Gate()
+        account = client.actors[Account]["a"]
+        provider = clients[elsewhere if is_job_on_the_node else number]
+        await (await provider.reached()).cap_store.set("cluster/gate", gate)
+        jobs = await client.jobs("jobs")
+        await jobs.use(
+            "await gate.wait()\nawait account.write('by the job')",
+            capabilities={"gate": "cluster/gate", "account": account},
+            where=[f"peer={nodes.running[number if is_job_on_the_node else elsewhere].peer}"],
+            limits={"deadline": "10m"},
+        )
+        await jobs.add(["one"])
+        await gate.was_reached.wait()
+        node.send(signal.SIGTERM)
+        await asyncio.to_thread(node.event, "stopping")
+        if not is_job_on_the_node:
+            await until(lambda: host_of_replica(nodes, client), lambda host: host != number)
+        await account.write("by a client")
+        gate.is_open.set()
+        assert (await jobs.result("one", wait="10m")).value == "by a client"
+
+
 async def kill(nodes, workload, number):
     nodes.running.pop(number).kill()
     await workload.progress()

@@ -173,7 +173,13 @@ class ReplicaRunner(TaskRunner[Replica]):
 
     def on_node_draining(self) -> None:
         for replica in self._replicas:
-            if replica.drain_time or replica.turns is not None:
+            if replica.drain_time and replica.turns is None:
+                replica.take_out("its node is shutting down")
+
+    def on_node_drained(self) -> None:
+        # No sooner, or a job that calls a durable actor would wait for it until the job is ended.
+        for replica in self._replicas:
+            if replica.turns is not None:
                 replica.take_out("its node is shutting down")
 
     @property
@@ -429,7 +435,8 @@ class ReplicaRunner(TaskRunner[Replica]):
             changed = self._changed
             if end.done():
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
-            if replica.cut_off.done():
+            # Calls wait for a class's next replica, so that must not wait for the rest of the node's stop.
+            if replica.cut_off.done() or replica.has_finished_turns:
                 await replica.kill_and_wait()
                 await self._update_record(place, run, Replica.without_node)
                 return ""

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.work.node.run_record import RunRecord
     from wetware.work.sessions import ReplicaProcess
 
-    _Event = asyncio.Future[ExitReason] | asyncio.Future[str] | asyncio.Future[object]
+    _Event = asyncio.Future[ExitReason] | asyncio.Future[str] | asyncio.Future[object] | asyncio.Future[None]
 
 __all__ = ["RunningReplica"]
 
@@ -52,11 +52,16 @@ class RunningReplica:
         """True if the replica has become ready."""
         return self.ready.done() and not self.ready.cancelled() and self.ready.exception() is None
 
+    @property
+    def has_finished_turns(self) -> bool:
+        """True if it belongs to a class, was taken out, and has no running turn."""
+        return self.turns is not None and self.taken_out is not None and self.taken_out.done()
+
     async def wait_for_event(self, changed: asyncio.Event) -> None:
         """Wait until `changed` is set, or the replica becomes ready or has to stop."""
         waiting: asyncio.Future[object] = asyncio.ensure_future(changed.wait())
-        starting = [] if self.ready.done() else [self.ready]
-        events: list[_Event] = [waiting, self.end, self.cut_off, self.unhealthy, *starting]
+        pending = [each for each in (self.ready, self.taken_out) if each is not None and not each.done()]
+        events: list[_Event] = [waiting, self.end, self.cut_off, self.unhealthy, *pending]
         try:
             await asyncio.wait(events, return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -72,7 +77,7 @@ class RunningReplica:
         if self.turns is not None:
             draining = asyncio.ensure_future(self.turns.drain())
             try:
-                ends: list[_Event | asyncio.Future[None]] = [draining, self.end, self.cut_off]
+                ends: list[_Event] = [draining, self.end, self.cut_off]
                 await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             finally:
                 draining.cancel()

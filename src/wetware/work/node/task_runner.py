@@ -156,6 +156,9 @@ class TaskRunner(ABC, Generic[T]):
     def on_node_draining(self) -> None:
         """Called when a graceful shutdown starts, before it waits for `tasks_to_finish`."""
 
+    def on_node_drained(self) -> None:
+        """Called after that wait, to end what those tasks may have needed. Then the node waits again."""
+
     def on_node_stopping(self) -> None:
         """Called when a graceful shutdown has stopped waiting for tasks, and is about to end processes.
 

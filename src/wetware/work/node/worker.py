@@ -169,9 +169,14 @@ class Worker:
     async def drain(self, seconds: float) -> None:
         """Stop claiming tasks, and wait up to `seconds` for the running jobs to finish and store results."""
         self._draining = True
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + seconds
         for runner in self._runners:
             runner.on_node_draining()
         await self._wait_for_tasks(seconds)
+        for runner in self._runners:
+            runner.on_node_drained()
+        await self._wait_for_tasks(deadline - loop.time())
         for runner in self._runners:
             runner.on_node_stopping()
         if runs := self._tasks_to_finish():
