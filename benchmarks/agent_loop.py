@@ -2,8 +2,9 @@
 
 "Sandbox" is the default `Sandbox`, and "shared" an interpreter in the node's process, on the caller's loop.
 
-Monty (`pip install pydantic-monty`), which runs a subset of Python, is included if it is installed. The cases
-alternate in rounds, so that background load affects all equally. Each figure is the median of all operations.
+Pyodide (`npm install --prefix build/bench pyodide`), which is CPython in Node.js, and Monty (`pip install
+pydantic-monty`), which runs a subset of Python, are included if they are installed. The cases alternate in
+rounds, so that background load affects all equally. Each figure is the median of all operations.
 """
 
 import asyncio
@@ -15,7 +16,7 @@ import time
 
 import wetware
 from package import PACKAGE
-from peer_tools import has_monty
+from peer_tools import PROGRAMS, PYODIDE, has_monty, report_skipped
 from report import Report, median
 from report import options as parse
 from sizes import TINY, sized
@@ -25,7 +26,7 @@ WARM_UP_ROUNDS = 1
 CALLS = 200
 SNIPPET, CALL = "a snippet in a session", "one call of a host function"
 FIRST, FURTHER = "a new program, until its first result", "a further session, until its first result"
-OPERATIONS_PER_ROUND = {FIRST: 3, FURTHER: 20, SNIPPET: 200, CALL: 4}
+OPERATIONS_PER_ROUND = {FIRST: 3, FURTHER: 5, SNIPPET: 200, CALL: 4}
 FIRST_SANDBOX = "import wetware; box = wetware.Sandbox(); print(box.run('6 * 7').value, flush=True)"
 FIRST_MONTY = """
 import pydantic_monty
@@ -38,12 +39,12 @@ async def echo(value: int) -> int:
     return value
 
 
-def first_result(source):
+def first_result(*command):
     """Return an operation that runs a new program. Its time ends with the result, and not with the exit."""
 
     def run():
-        command, env = [sys.executable, "-c", source], {**os.environ, "PYTHONPATH": str(PACKAGE)}
-        with subprocess.Popen(command, stdout=subprocess.PIPE, env=env) as program:
+        env = {**os.environ, "PYTHONPATH": str(PACKAGE)}
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=env) as program:
             assert program.stdout.readline() == b"42\n"
             return time.perf_counter()
 
@@ -67,7 +68,7 @@ def sandbox_cases(stack):
             return time.perf_counter()
 
     return {
-        FIRST: first_result(FIRST_SANDBOX),
+        FIRST: first_result(sys.executable, "-c", FIRST_SANDBOX),
         FURTHER: further,
         SNIPPET: checked("1 + 1"),
         CALL: checked(f"for i in range({CALLS}): await echo(i)"),
@@ -115,7 +116,33 @@ def monty_cases(stack):
             session.feed_run("6 * 7")
             return time.perf_counter()
 
-    return {FIRST: first_result(FIRST_MONTY), FURTHER: further, SNIPPET: snippet, CALL: calls}
+    first = first_result(sys.executable, "-c", FIRST_MONTY)
+    return {FIRST: first, FURTHER: further, SNIPPET: snippet, CALL: calls}
+
+
+def pyodide_cases(stack):
+    if not PYODIDE.exists():
+        report_skipped("Pyodide", "it is not installed")
+        return {}
+    command = "node", PROGRAMS / "pyodide_session.mjs", PYODIDE
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    peer = stack.enter_context(subprocess.Popen(command, text=True, **pipes))
+    assert peer.stdout.readline() == "42\n"
+
+    def timed_by_peer(line):
+        async def operation():
+            began = time.perf_counter()
+            print(line, file=peer.stdin, flush=True)
+            return began + float(peer.stdout.readline())
+
+        return operation
+
+    return {
+        FIRST: first_result(*command),
+        FURTHER: timed_by_peer("new"),
+        SNIPPET: timed_by_peer("1 + 1"),
+        CALL: timed_by_peer(f"for i in range({CALLS}): echo(i)"),
+    }
 
 
 async def measure(rounds):
@@ -125,6 +152,7 @@ async def measure(rounds):
         systems = {
             "shared": await shared_cases(stack),
             "Sandbox": sandbox_cases(stack),
+            "Pyodide": pyodide_cases(stack),
             "Monty": monty_cases(stack),
         }
         for number in range(WARM_UP_ROUNDS + rounds):

@@ -110,9 +110,9 @@ def modes(found):
 
 def agents(found):
     rows = {tuple(name.split(": ")): row for name, row in by_name(found).items()}
-    yield header("", "`Sandbox`", '`"shared"`', "Monty")
+    yield header("", "`Sandbox`", '`"shared"`', "Pyodide", "Monty")
     for case in dict.fromkeys(case for case, _ in rows):
-        others = rows.get((case, "shared")), rows.get((case, "Monty"))
+        others = [rows.get((case, system)) for system in ("shared", "Pyodide", "Monty")]
         yield line(case, amount(rows[case, "Sandbox"]), *map(amount, others))
 
 

@@ -4,32 +4,19 @@ from figure_tables import JOBS, amount, baselines, by_name, header, line
 
 HEADLINES = {  # by table: a label, wetware's row in the report, and those of the peers
     "agents": [
-        (label, f"{case}: Sandbox", {peer: f"{case}: Monty"})
-        for label, case, peer in (
-            (
-                "a new program's first result from a default `Sandbox`",
-                "a new program, until its first result",
-                "Monty (a subset of Python)",
-            ),
-            (
-                "the first result of each further `Sandbox`",
-                "a further session, until its first result",
-                "Monty",
-            ),
-            ("a snippet in a `Sandbox`", "a snippet in a session", "Monty"),
-            ("a call to your function from a `Sandbox`", "one call of a host function", "Monty"),
+        (label, f"{case}: Sandbox", {"Pyodide": f"{case}: Pyodide", "Monty": f"{case}: Monty"})
+        for label, case in (
+            ("a new program's first result from a `Sandbox`", "a new program, until its first result"),
+            ("each further `Sandbox`", "a further session, until its first result"),
+            ("a snippet in it", "a snippet in a session"),
+            ("a call from it to your function", "one call of a host function"),
         )
     ],
     "modes": [
         (
-            "CPU time of a fresh Python sandbox, in a reused OS process",
-            "run: account",
-            {"Monty (a subset of Python)": "run: Monty"},
-        ),
-        (
-            "the same, in a new OS process",
+            "CPU time of a fresh sandbox in a new OS process",
             "run: process",
-            {"Python without a sandbox": "run: python -I", "in bubblewrap": "run: bubblewrap"},
+            {"Python in bubblewrap": "run: bubblewrap"},
         ),
     ],
     "calls": [

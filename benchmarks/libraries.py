@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from statistics import geometric_mean
 
+from peer_tools import PYODIDE
 from report import Report, median
 from report import options as parse
 
@@ -33,7 +34,6 @@ from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.interpreters import RECOMPILE_DELAY_SECONDS
 
 WORKLOADS = PROGRAMS / "workloads.py"
-PYODIDE = PROGRAMS.parents[1] / "build/bench/node_modules/pyodide"
 FILE_WORKLOADS = "add_file_workloads('memory', {!r}); add_file_workloads('granted', {!r})"
 SERVER = """
 import sys

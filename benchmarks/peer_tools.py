@@ -10,6 +10,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / "benchmarks" / "programs"
 BUILT = ROOT / "build" / "bench"
+PYODIDE = BUILT / "node_modules" / "pyodide"
 
 
 def report_skipped(what, why):

@@ -244,6 +244,20 @@ def test_shared_content_stays_until_its_last_blob_is_removed(store, tmp_path):
     assert not names(store.root / "contents")
 
 
+@pytest.mark.parametrize("name", ["mkdir", "fsync", "replace"])
+def test_full_disk_is_a_limit_at_every_step_of_a_transfer(store, tmp_path, monkeypatch, name):
+    file = a_file(tmp_path, MANY)
+
+    def full(*_arguments):
+        raise OSError(28, "No space left on device")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, name, full)
+        with pytest.raises(LimitError, match="disk is full"):
+            put(store, file)
+    assert store.read(put(store, file), "", 0, 9) == MANY[:9]
+
+
 def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatch):
     pinned = put(store, a_file(tmp_path, b"kept"), name="kept")
     big = a_file(tmp_path, MANY)

@@ -6,6 +6,8 @@ up to `MAX_INLINE_BYTES` in total, and in a blob above that.
 
 from __future__ import annotations
 
+import asyncio
+import logging
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base.steps import in_steps
@@ -44,6 +46,8 @@ MAX_OUTPUT_BYTES: Final = 64 * 1024
 """The size of the stored tail of each output stream."""
 MAX_INLINE_BYTES: Final = 256 * 1024
 """The maximum size of the value, images and files in the record itself."""
+MAX_SPACE_WAIT_SECONDS: Final = 600
+_SPACE_POLL_SECONDS: Final = 3
 _FORMAT_WITH_DISPLAY: Final = 2
 _FORMAT_WITH_BLOBS: Final = 3
 """The format numbers of results with images and with blobs. Older versions reject these formats."""
@@ -133,6 +137,9 @@ async def encode_result_blob(
     return content if len(content) > MAX_INLINE_BYTES else b""
 
 
+_log: Final = logging.getLogger("wetware.jobs")
+
+
 class PackedResult(NamedTuple):
     """The record of a result, and the CIDs of the blobs that have to be written with it."""
 
@@ -151,7 +158,8 @@ async def pack_result(
 ) -> PackedResult:
     """Encode a result, storing its large parts as a blob if needed.
 
-    If the blob cannot be stored, the encoded result is a failure that states the cause.
+    If the blob cannot be stored, the encoded result is a failure that states the cause. A node that lacks
+    space first gets `MAX_SPACE_WAIT_SECONDS` to gain it.
 
     Args:
         result: the result of the run.
@@ -170,7 +178,7 @@ async def pack_result(
     if part := await encode_result_blob(**parts, account=account):
         parts = {}
         try:
-            large = str(await blobs().put(part, pin=False, name=name))
+            large = str(await _put_when_possible(blobs, part, name))
         except WetwareError as error:
             reason = Limit("value", len(part), MAX_INLINE_BYTES, f"could not be stored as a blob: {error}")
     content = pack(
@@ -188,6 +196,22 @@ async def pack_result(
         **parts,
     )
     return PackedResult(content, [str(cid) for cid in (large, isinstance(item, BlobCid) and item) if cid])
+
+
+async def _put_when_possible(blobs: Callable[[], Blobs], content: bytes, name: str) -> BlobCid:
+    """Store a result's blob. The work has had its effects, so a briefly full disk must not fail it."""
+    from wetware.services.blobs.full_disk import may_fit_later
+
+    for attempt in range(MAX_SPACE_WAIT_SECONDS // _SPACE_POLL_SECONDS):
+        try:
+            return await blobs().put(content, pin=False, name=name)
+        except WetwareError as error:
+            if not may_fit_later(error):
+                raise
+            if not attempt:
+                _log.warning("cannot store the result of %r yet: %s", name, error)
+        await asyncio.sleep(_SPACE_POLL_SECONDS)
+    return await blobs().put(content, pin=False, name=name)
 
 
 def read_value(stored: object) -> object:

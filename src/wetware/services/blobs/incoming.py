@@ -21,7 +21,6 @@ All methods block on disk I/O, and may be called from any thread. Tested in
 from __future__ import annotations
 
 import contextlib
-import errno
 import os
 import shutil
 import threading
@@ -33,6 +32,7 @@ from wetware.errors import LimitError, RemoteError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import PIECE_BYTES
+from wetware.services.blobs.full_disk import full_disk_as_limit, full_disk_error, is_disk_full
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
 if TYPE_CHECKING:
@@ -247,14 +247,10 @@ class IncomingBlob:
                 self._mark_piece_written(key, number)
         except OSError as error:
             # If the folder is gone, another thread has already found the disk full and removed it.
-            if error.errno not in (errno.ENOSPC, errno.EDQUOT) and self._folder.exists():
+            if not is_disk_full(error) and self._folder.exists():
                 raise
             shutil.rmtree(self._folder, ignore_errors=True)
-            raise LimitError(
-                "the blob store's disk is full: free some space, or lower the store's size limit "
-                "so that it evicts unused blobs before the disk fills up",
-                limit="disk",
-            ) from None
+            raise full_disk_error() from None
         finally:
             if descriptor >= 0:
                 os.close(descriptor)
@@ -266,6 +262,7 @@ class IncomingBlob:
                 self._missing[key] -= 1
 
     # --- finishing ---
+    @full_disk_as_limit()
     def finish(self) -> None:
         """Move the blob into the store. All its pieces must be present."""
         assert all(self.present_pieces)

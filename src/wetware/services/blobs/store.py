@@ -40,6 +40,7 @@ from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.services.blobs.core.access import LEGACY_HOLD, NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, Manifest
+from wetware.services.blobs.full_disk import full_disk_as_limit
 from wetware.services.blobs.holds import STORE_REFERENCE_LABEL, HoldRecordStore
 from wetware.services.blobs.space import DISK_BLOCK_BYTES, SpaceManager, charged_sizes
 from wetware.services.blobs.usage import UsageCounter
@@ -138,9 +139,15 @@ class BlobStore:
         if not found:
             write_private(path, FORMAT, replace=True)
 
-    def locked(self) -> contextlib.AbstractContextManager[None]:
-        """Return the store's lock, which is needed to move or remove files. Hold it only briefly."""
-        return directory_lock(self.root)
+    @contextlib.contextmanager
+    def locked(self) -> Iterator[None]:
+        """Hold the store's lock, which is needed to move or remove files. Hold it only briefly.
+
+        Raises:
+            LimitError: a write in the block has found the disk full.
+        """
+        with full_disk_as_limit(), directory_lock(self.root):
+            yield
 
     # --- reading ---
     def manifest(self, cid: BlobCid) -> Manifest | None:

@@ -24,6 +24,7 @@ from wetware.services.blobs.core.manifest import (
     Entry,
     Manifest,
 )
+from wetware.services.blobs.full_disk import full_disk_as_limit
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
@@ -187,6 +188,6 @@ class Upload:
                 with (self._folder / RESERVATION_FILE).open("ab") as file:
                     file.truncate(self._reserved)
         self._hashes.append(digest_of(piece))
-        with (self._folder / f"-{len(self._entries)}").open("ab") as file:
+        with full_disk_as_limit(), (self._folder / f"-{len(self._entries)}").open("ab") as file:
             file.write(piece)
         self._size += len(piece)
