@@ -105,25 +105,6 @@ async def test_holder_cannot_choose_the_idempotency_key(node):
     assert [plain_data.decode(bytes(each.result)) for each in replies] == [1, 2]
 
 
-async def test_events_of_a_granted_key_can_be_read_with_or_without_await(node):
-    carts = await node.actors.register(Cart)
-    await carts["a"].add("tea")
-    source = """
-import asyncio
-found = []
-for key in cart, carts["a"]:
-    found += [value async for _, value in key.events(follow=False)]
-    found += [value async for _, value in await key.events(follow=False)]
-    found += [value async for _, value in await asyncio.create_task(key.events(follow=False))]
-    found.append((await anext(events := key.events()))[1])
-    await events.aclose()
-    await key.events().aclose()
-found
-"""
-    result = await node.run(source, capabilities={"cart": carts["a"], "carts": carts})
-    assert (result.value, result.stderr) == (["tea"] * 8, "")
-
-
 async def test_call_of_a_granted_class_cannot_be_tested_without_await(node):
     carts = await node.actors.register(Cart)
     result = await node.run("if carts['a'].read():\n    print('true')", capabilities={"carts": carts})

@@ -20,12 +20,6 @@ async def test_invalid_name_is_refused_before_anything_is_stored(option):
             await call(SOURCE, **{option: ["one, two"]})
 
 
-async def test_missing_module_in_imports_is_refused_before_anything_is_stored():
-    for call in (Jobs(None, "queue").use, Functions(None).start, Functions(None).register):
-        with pytest.raises(LocalError, match="jsno cannot be imported ahead"):
-            await call(SOURCE, imports=["json", "jsno"], isolation="process")
-
-
 async def test_unix_time_as_a_delay_is_refused():
     with pytest.raises(LocalError, match="that is a Unix time"):
         await Jobs(None, "queue").add(["a"], delay=time.time() + 60)

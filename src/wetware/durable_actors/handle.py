@@ -46,7 +46,7 @@ class _ReplyReader:
 class Events:
     """A key's events, as pairs of a number and a value: `async for number, value in room.events()`.
 
-    It can also be awaited first, like any other stream.
+    It can also be awaited first, as a granted key's stream must be.
     """
 
     def __init__(self, source: AsyncGenerator[tuple[int, bytes], None], typed: Typed) -> None:

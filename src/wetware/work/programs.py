@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from wetware.work.access import Access
 
 __all__ = [
-    "check_imports_exist",
     "check_packages_and_imports",
     "packages_with_header",
     "read_program",
@@ -59,14 +58,6 @@ def check_packages_and_imports(stored: Mapping[str, Sequence[str]]) -> None:
 
         check_requirements(stored.get("packages") or ())
         encode_imports_file(stored.get("imports") or ())
-
-
-def check_imports_exist(stored: Mapping[str, Sequence[str]]) -> None:
-    """Raise `LocalError` for `imports` that a program without packages cannot have."""
-    if stored.get("imports") and not stored.get("packages"):
-        from wetware.sandbox.packages import check_modules_in
-
-        check_modules_in((), "\n".join(stored["imports"]).encode())
 
 
 async def packages_with_header(source: str, given: Sequence[str], access: Access) -> list[str] | None:

@@ -7,7 +7,6 @@ import sys
 import warnings
 from collections.abc import Awaitable, Callable
 from functools import partial
-from types import CoroutineType
 from typing import TYPE_CHECKING, Final, NoReturn, TypeVar, cast
 
 if TYPE_CHECKING:
@@ -65,22 +64,11 @@ class ProxyMethod(partial[Awaitable[object]]):
         return f"<method {self.args[1]} of a capability, which must be called>"
 
 
-class _EventsMethod(ProxyMethod):
-    """The method `events`. A proxy cannot know whether it stands for a durable actor's key."""
-
-    def __call__(self, /, *args: object, **named: object) -> Awaitable[object]:
-        from wetware.spawn.calls.stream_call import StreamCall  # most programs never need it
-
-        call = super().__call__(*args, **named)
-        return StreamCall(call) if isinstance(call, CoroutineType) else call
-
-
 def method_of(
     call: Callable[[_Proxy, str], object], proxy: _Proxy, name: str, kind: type[ProxyMethod] | None = None
 ) -> ProxyMethod:
     """Return the result of a proxy's `__getattr__`, which must call this directly."""
-    kind = kind or (_EventsMethod if name == "events" else ProxyMethod)
-    method = kind(cast("Callable[..., Awaitable[object]]", call), proxy, name)
+    method = (kind or ProxyMethod)(cast("Callable[..., Awaitable[object]]", call), proxy, name)
     reader = sys._getframe(2)  # noqa: SLF001 - as above
     method._read_at = reader.f_code, reader.f_lasti  # noqa: SLF001 - of this file
     return method
