@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import errno
 import os
@@ -9,23 +10,25 @@ import posixpath
 from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from wetware.errors import LimitError
+from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
 from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, LOCAL_WRITE_BYTES, FileInfo, text_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, MutableSequence, Sequence
+    from collections.abc import AsyncIterator, Callable, Coroutine, MutableSequence, Sequence
 
     from wetware.sandbox.connection import Connect
     from wetware.schema.sandbox_capnp import Sandbox_FileResults
     from wetware.wasm.posix.sandbox_access import FileOperation
 
-__all__ = ["FileInfo", "Files"]
+__all__ = ["FileInfo", "Files", "follow_links", "temporary_path"]
 
 DEFAULT_READ_BYTES: Final = 256 << 20
 MAX_ENTRIES: Final = 200_000
 """For one listing or removal. A program that keeps creating files would otherwise prolong it for ever."""
+_MAX_LINKS: Final = 40
 
 _Path: TypeAlias = str | os.PathLike[str]
 
@@ -66,11 +69,12 @@ class Files:
     async def write(self, path: _Path, content: bytes | str | AsyncIterable[bytes]) -> None:
         """Create or overwrite a file, and create its directories.
 
-        Bytes or text beyond the sandbox's limits or a disk's free space leave the file as it was. After
-        any other error, it may have a part of the content.
+        If the content exceeds the sandbox's limits or a disk's free space, or if its iterable raises, the
+        file stays as it was. A cancelled call leaves the old content or the new one. An iterable is
+        collected in a temporary file beside the old one, so both must fit.
         """
         if isinstance(content, AsyncIterable):
-            await self._create(path, content)
+            await self._write_stream(path, _Stream(content))
         elif len(whole := as_bytes(content, "content")) <= CHUNK_BYTES:
             await self._create(path, whole)
         else:
@@ -90,26 +94,59 @@ class Files:
         try:
             old = (await self.stat(path)).size
         except FileNotFoundError:
-            await self._create_or_remove(path, content)
+            async with _undoing(lambda: self._remove_new(path)):
+                await self._create(path, content)
             return
-        try:  # what needs more space comes first, while the old content is intact
+        # What needs more space comes first, while the old content is intact.
+        async with _undoing(lambda: self._call("shorten", path, old)):
             await self._write_from(path, old, _slices(memoryview(content)[old:]))
-        except OSError:
-            with contextlib.suppress(OSError):  # the first error says more
-                await self._call("shorten", path, old)
-            raise
-        await self._call("shorten", path, len(content))
-        await self._write_from(path, 0, _slices(memoryview(content)[:old]))
 
-    async def _create_or_remove(self, path: _Path, content: bytes) -> None:
+        async def overwrite() -> None:
+            await self._call("shorten", path, len(content))
+            await self._write_from(path, 0, _slices(memoryview(content)[:old]))
+
+        await uninterrupted(overwrite())
+
+    async def _write_stream(self, path: _Path, stream: _Stream) -> None:
         try:
-            await self._create(path, content)
-        except OSError:
-            with contextlib.suppress(OSError):  # the first error says more
-                await self._call("shorten", path, 0)
-                if not await self._is_link(path):
-                    await self._call("remove", path)
-            raise
+            old = await self.stat(path)
+        except FileNotFoundError:
+            async with _undoing(lambda: self._remove_new(path), stream):
+                await self._create(path, stream)
+            return
+        if not old.size:
+            async with _undoing(lambda: self._call("shorten", path, 0), stream):
+                await self._create(path, stream)
+            return
+        await self.check_writable(path)
+        target = await follow_links(self, os.fspath(path))
+        staged = temporary_path(posixpath.dirname(target))
+        try:
+            async with _undoing(lambda: self._call("remove", staged), stream):
+                await self._create(staged, stream)
+                await uninterrupted(self._move_content(staged, target, old.mode))
+        except OSError as error:
+            if error.filename != staged or not error.errno:
+                raise
+            problem = f"{error.strerror} for a temporary copy (pass bytes, or remove the old file first)"
+            raise os_error(error.errno, os.fspath(path), problem) from None
+
+    async def _move_content(self, source: str, target: str, mode: int) -> None:
+        """Give a file the content of another, which is removed. Only a rename would lose its hard links."""
+        try:
+            await self._replace(target, source)
+        except OSError as error:
+            if error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+                raise
+            await self._chmod(source, mode & 0o777)
+            await self.rename(source, target)
+        else:
+            await self._call("remove", source)
+
+    async def _remove_new(self, path: _Path) -> None:
+        await self._call("shorten", path, 0)
+        if not await self._is_link(path):
+            await self._call("remove", path)
 
     async def _is_link(self, path: _Path) -> bool:
         try:
@@ -244,6 +281,53 @@ class Files:
         if reply.errno:
             raise os_error(reply.errno, os.fspath(path))
         return reply
+
+
+class _Stream:
+    """The caller's iterable, which notes whether an error was its own."""
+
+    def __init__(self, content: AsyncIterable[bytes]) -> None:
+        self._content = content
+        self.has_failed = False
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        try:
+            async for part in self._content:
+                yield as_bytes(part, "content")
+        except Exception:
+            self.has_failed = True
+            raise
+
+
+@contextlib.asynccontextmanager
+async def _undoing(
+    undo: Callable[[], Coroutine[object, object, object]], stream: _Stream | None = None
+) -> AsyncIterator[None]:
+    """Call `undo` if the block fails or is cancelled, unless the sandbox was lost.
+
+    After such a loss, the path may lead to a file from an earlier save.
+    """
+    try:
+        yield
+    except (Exception, asyncio.CancelledError) as error:
+        is_lost = isinstance(error, WetwareError) and not isinstance(error, OSError)
+        if not is_lost or (stream is not None and stream.has_failed):
+            with contextlib.suppress(OSError, ClosedError):  # the first error says more
+                await uninterrupted(undo())
+        raise
+
+
+def temporary_path(folder: str) -> str:
+    """Return an unused path in a folder."""
+    return posixpath.join(folder, f".upload-{os.urandom(8).hex()}")
+
+
+async def follow_links(files: Files, path: str) -> str:
+    """Follow links. A write to a broken one creates its target, and the link itself must stay."""
+    with contextlib.suppress(OSError):
+        for _ in range(_MAX_LINKS):
+            path = posixpath.join(posixpath.dirname(path), await files.readlink(path))
+    return path
 
 
 async def _chunks(content: bytes | str | AsyncIterable[bytes]) -> AsyncIterator[memoryview]:

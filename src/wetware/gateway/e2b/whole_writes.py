@@ -18,12 +18,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import posixpath
-import secrets
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
 from wetware.kept.records import StateLostError
+from wetware.sandbox.files import follow_links, temporary_path
 from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, MAX_REPLACEMENT_BYTES
 
 if TYPE_CHECKING:
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Content", "move_across", "write_all"]
 
-_MAX_LINKS: Final = 40
 _MAY_BE_WRITTEN: Final = "some of the files may have been written: upload all of them again"
 _STAGING_FOLDER: Final = "/tmp"  # noqa: S108 - in the sandbox, where only its memory limits it
 
@@ -94,7 +93,7 @@ async def _write_all(
             if content.size <= CHUNK_BYTES:
                 await files.write(path, content.source)
             else:
-                target = await _target_of(files, path)
+                target = await follow_links(files, path)
                 staged = await _stage(files, path, posixpath.dirname(target), content.source, created)
                 await files.rename(staged, target)
         for path, growth in existing.items():
@@ -124,8 +123,8 @@ async def _write_all(
 
 async def _overwrite(files: Files, path: str, content: Content, effects: list[str]) -> None:
     """Overwrite a large file in place. It has a temporary name meanwhile."""
-    target = await _target_of(files, path)
-    temporary = _temporary_path(posixpath.dirname(target))
+    target = await follow_links(files, path)
+    temporary = temporary_path(posixpath.dirname(target))
     effects.append(f"{path!r} may be missing, and its content left in {temporary!r}")
     try:
         await files.rename(target, temporary)
@@ -145,7 +144,7 @@ async def _replacement(files: Files, path: str, content: Content, created: list[
         return content.source
     if content.size > MAX_REPLACEMENT_BYTES:
         return None
-    for folder in _STAGING_FOLDER, posixpath.dirname(await _target_of(files, path)):
+    for folder in _STAGING_FOLDER, posixpath.dirname(await follow_links(files, path)):
         try:
             return await _stage(files, path, folder, content.source, created)
         except OSError:  # the memory is nearly full, or the folder is read-only
@@ -162,7 +161,7 @@ async def _undo(files: Files, created: list[str]) -> bool:
         for path in reversed(created):
             with contextlib.suppress(OSError):  # it was never created, or other code has filled it
                 may_be_link = posixpath.dirname(path) not in made
-                await files.remove(await _target_of(files, path) if may_be_link else path)
+                await files.remove(await follow_links(files, path) if may_be_link else path)
 
     with contextlib.suppress(WetwareError):  # the first error says more
         try:
@@ -175,7 +174,7 @@ async def _undo(files: Files, created: list[str]) -> bool:
 
 async def _reserve(files: Files, path: str, size: int, created: list[str]) -> str:
     """Write a placeholder in the nearest folder above a file that is writable, and return its path."""
-    folder = posixpath.dirname(await _target_of(files, path))
+    folder = posixpath.dirname(await follow_links(files, path))
     while True:
         try:
             return await _stage(files, path, folder, _filler(size), created)
@@ -188,7 +187,7 @@ async def _stage(
     files: Files, path: str, folder: str, source: bytes | AsyncIterable[bytes], created: list[str]
 ) -> str:
     """Write a temporary file for `path` in a folder. Add it to `created`, and return its path."""
-    created.append(temporary := _temporary_path(folder))
+    created.append(temporary := temporary_path(folder))
     try:
         await files.write(temporary, source)
     except OSError as error:
@@ -196,10 +195,6 @@ async def _stage(
             error.filename = path
         raise
     return temporary
-
-
-def _temporary_path(folder: str) -> str:
-    return posixpath.join(folder, f".upload-{secrets.token_hex(8)}")
 
 
 async def _size_of(files: Files, path: str) -> int | None:
@@ -219,14 +214,6 @@ async def _make_folders(files: Files, folder: str, known: set[str], created: lis
     if missing:
         created += reversed(missing)
         await files.mkdir(folder)
-
-
-async def _target_of(files: Files, path: str) -> str:
-    """Follow links. A write to a broken one creates its target, and the link itself must stay."""
-    with contextlib.suppress(OSError):
-        for _ in range(_MAX_LINKS):
-            path = posixpath.join(posixpath.dirname(path), await files.readlink(path))
-    return path
 
 
 async def _filler(size: int) -> AsyncIterator[bytes]:

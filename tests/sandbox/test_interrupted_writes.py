@@ -1,0 +1,98 @@
+"""`files.write` leaves the old content or the new one, whatever interrupts it."""
+
+import asyncio
+import errno
+
+import pytest
+
+from wetware import AsyncSandbox, Dir
+from wetware.api.handles import SandboxFiles
+from wetware.errors import ClosedError
+from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
+
+MIB = 1 << 20
+
+
+async def stream(size, error=None):
+    for _ in range(size // CHUNK_BYTES):
+        yield b"n" * CHUNK_BYTES
+    if error:
+        raise error
+
+
+async def contents(files, folder):
+    return {each.name: await files.read(f"{folder}/{each.name}") for each in await files.list(folder)}
+
+
+@pytest.fixture
+async def box(tmp_path):
+    (granted := tmp_path / "granted").mkdir()
+    async with AsyncSandbox(limits={"files": "2MiB"}, dirs={"/granted": Dir(granted, writable=True)}) as made:
+        await made.files.mkdir("memory")
+        yield made
+
+
+@pytest.mark.parametrize("folder", ["memory", "/granted"])
+async def test_failed_or_cancelled_stream_leaves_the_folder_as_it_was(box, folder):
+    async def stalling(stalled):
+        yield b"new"
+        stalled.set()
+        await asyncio.Future()
+
+    before = {"old": b"old", "empty": b""}
+    for name, content in before.items():
+        await box.files.write(f"{folder}/{name}", content)
+    for path in (f"{folder}/{name}" for name in ("old", "empty", "new")):
+        for error in ConnectionResetError("the client left"), ClosedError("another sandbox has ended"):
+            with pytest.raises(type(error), match=str(error)):
+                await box.files.write(path, stream(MIB, error))
+        writing = asyncio.create_task(box.files.write(path, stalling(stalled := asyncio.Event())))
+        await stalled.wait()
+        writing.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await writing
+        assert await contents(box.files, folder) == before
+
+
+async def test_stream_beyond_the_limit_keeps_the_old_content_and_one_within_it_is_written(box):
+    await box.files.write("memory/a", "old")
+    with pytest.raises(OSError, match=r"temporary copy.*'memory/a'") as caught:
+        await box.files.write("memory/a", stream(3 * MIB))
+    assert caught.value.errno == errno.ENOSPC
+    assert await contents(box.files, "memory") == {"a": b"old"}
+    await box.run("import os; os.chmod('memory/a', 0o750)")
+    await box.files.write("memory/a", stream(3 * MIB // 2))  # it does not fit twice
+    assert await contents(box.files, "memory") == {"a": b"n" * (3 * MIB // 2)}
+    assert (await box.files.stat("memory/a")).mode & 0o777 == 0o750
+
+
+@pytest.mark.parametrize("folder", ["memory", "/granted"])
+async def test_stream_can_read_the_file_that_it_replaces_and_links_remain(box, folder):
+    size = CHUNK_BYTES + 5
+    await box.files.write(f"{folder}/a", b"a" * size)
+    source = f"import os; os.symlink('a', '{folder}/soft'); os.link('{folder}/a', '{folder}/hard')"
+    assert (await box.run(source)).ok
+    upper = (chunk.upper() async for chunk in box.files.read_chunks(f"{folder}/a"))
+    await box.files.write(f"{folder}/soft", upper)
+    assert await contents(box.files, folder) == dict.fromkeys(("a", "soft", "hard"), b"A" * size)
+    assert await box.files.readlink(f"{folder}/soft") == "a"
+
+
+@pytest.mark.parametrize("old_size", [None, 3, 3 * CHUNK_BYTES, 5 * CHUNK_BYTES])
+async def test_cancelled_write_of_large_bytes_leaves_no_mixture(box, monkeypatch, old_size):
+    write_at = SandboxFiles._write_at
+
+    async def cancelling(*arguments):
+        await write_at(*arguments)
+        writing.cancel()
+        await asyncio.sleep(0)
+
+    before = {} if old_size is None else {"a": b"o" * old_size}
+    for content in before.values():
+        await box.files.write("memory/a", content)
+    monkeypatch.setattr(SandboxFiles, "_write_at", cancelling)
+    new = b"n" * (4 * CHUNK_BYTES)
+    writing = asyncio.create_task(box.files.write("memory/a", new))
+    with pytest.raises(asyncio.CancelledError):
+        await writing
+    assert await contents(box.files, "memory") in (before, {"a": new})
