@@ -286,6 +286,22 @@ async def test_retreat_keeps_the_requested_extras_and_a_declared_python_but_only
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("placeholder", ["0.0.0a1", "0.0.1"])
+async def test_retreat_ends_before_a_placeholder_unless_it_is_requested(index, placeholder):
+    modern = with_field("Requires-Python: >=3.8")
+    for name, newest in ("watcher", "1.3"), ("young", "0.0.9"):
+        index.wheel(name, placeholder, requires=modern)
+        index.wheel(name, newest, {f"{name}.so": ELF}, modern, tag=LINUX)
+    index.wheel("app", requires=["watcher"])
+    for requested in "watcher", "app":
+        files, [found] = await deliver(requested)
+        assert (files, found["usable"]) == ({}, "")
+        assert "has native code" in found["message"]
+    files, _ = await deliver(f"watcher=={placeholder}", "young")
+    assert files.keys() == {f"{name}-{placeholder}-py3-none-any.whl" for name in ("watcher", "young")}
+
+
+@pytest.mark.slow
 async def test_optional_dependency_is_left_out_unless_another_package_needs_it(index):
     index.wheel("langsmith", requires=["meteorjson", "zstandard"])
     index.wheel("streamlit", requires=["pyarrow"])

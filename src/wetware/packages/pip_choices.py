@@ -341,6 +341,7 @@ class Chooser:
         if is_retreat and project.bound.excludes(version, extras):
             return None
         project.bound.declares_python |= bool(link.requires_python)
+        project.bound.note_version(version)
         reason = None if _is_portable(link.filename) else self._reason_against(link, name, template, factory)
         if reason is None:
             if name not in self._announced:

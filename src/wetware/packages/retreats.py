@@ -5,6 +5,7 @@ functions that the user expects. So a retreat ends at the first release that has
 
 1. It lacks a requested extra.
 2. It does not declare `Requires-Python`, although a newer one that pip has considered does.
+3. Its version starts with 0.0, as that of a placeholder does, although a newer one's does not.
 
 A release that a requirement selects by itself is not part of a retreat, however old it is.
 """
@@ -35,8 +36,13 @@ class RetreatBound:
     def __init__(self) -> None:
         self.declares_python = False
         self.excluded: set[Version] = set()
+        self._has_outgrown_placeholders = False
         self._unknown_extras: set[str] = set()
         self._ends: list[tuple[Version, set[str]]] = []  # with the extras that a request must have for it
+
+    def note_version(self, version: Version) -> None:
+        """Note a version that pip considers, whether or not it is usable."""
+        self._has_outgrown_placeholders |= any(version.release[:2])
 
     def note_newest(self, release: BaseDistribution, extras: Iterable[str]) -> None:
         """Note a release that pip takes without retreating. An older one need not have more extras."""
@@ -54,7 +60,9 @@ class RetreatBound:
     def excludes(self, version: Version, extras: Iterable[str]) -> bool:
         """Return whether a retreat with these extras ends before it reaches a version, and record that."""
         wanted = set(map(normalize_package_name, extras))
-        if is_beyond := any(version <= end and lost <= wanted for end, lost in self._ends):
+        is_placeholder = self._has_outgrown_placeholders and not any(version.release[:2])
+        is_beyond = is_placeholder or any(version <= end and lost <= wanted for end, lost in self._ends)
+        if is_beyond:
             self.excluded.add(version)
         return is_beyond
 
