@@ -64,3 +64,23 @@ async def test_tool_with_invalid_arguments_is_not_listed_as_run():
     tools.define({"pay": partial(pay, user="ada")})
     _, log = await tools.step(step())
     assert log.report().splitlines()[0].endswith("effects remain: pay(1) [did not return]")
+
+
+def test_call_through_a_revoked_leash_is_not_said_to_have_run():
+    mail = leash(lambda to: None)
+    with Sandbox(capabilities={"mail": mail}) as box:
+        mail.revoke()
+        errors = box.run("await mail('ada')").stderr
+    assert errors.endswith(
+        "note: these calls have lost their capability, and may not have run: mail('ada')\n"
+    )
+    assert "effects remain" not in errors
+
+
+def test_call_of_a_capability_that_is_no_longer_granted_is_listed_as_refused():
+    with Sandbox(name="fewer-grants", capabilities={"mail": lambda to: None}) as box:
+        box.run("send = mail")
+    box = Sandbox(name="fewer-grants")
+    errors = box.run("await send('ada')").stderr
+    box.kill()
+    assert errors.endswith("were refused, or have failed with a PermissionError: mail('ada')\n")

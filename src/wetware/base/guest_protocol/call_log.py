@@ -17,8 +17,10 @@ __all__ = ["CallLog"]
 _MAX_DETAILED_CALLS: Final = 20
 _MAX_ARGUMENTS: Final = 4
 _MAX_ARGUMENT_LENGTH: Final = 40
-_REFUSALS: Final = ("PermissionError", "TypeError", "AttributeError", "RefusedHandleError")
+_REFUSALS: Final = ("PermissionError", "TypeError", "AttributeError", "RefusedHandleError", "NotGrantedError")
 """What a guest gets for a refused call. A function's own error is the first, or has `_has_run`."""
+_DISCONNECTION: Final = "DisconnectedError"
+"""What a guest gets if a capability is revoked, whether before a call or during it."""
 
 
 class _Call:
@@ -47,6 +49,7 @@ class CallLog:
         self._calls: dict[str, int] = {}
         self._failures: dict[str, int] = {}
         self._refused: dict[str, int] = {}
+        self._disconnected: dict[str, int] = {}
 
     def call(self, name: str, args: Sequence[object], named: Mapping[str, object]) -> _Call:
         """Record a call that runs during the block."""
@@ -66,17 +69,23 @@ class CallLog:
 
     def count_error(self, text: str, error: BaseException) -> None:
         """Record that a call has raised an exception."""
-        is_refusal = type(error).__name__ in self._refusals and "_has_run" not in vars(error)
-        counts = self._refused if is_refusal else self._failures
+        kind = "" if "_has_run" in vars(error) else type(error).__name__
+        counts = self._failures
+        if kind in self._refusals:
+            counts = self._refused
+        elif kind == _DISCONNECTION:
+            counts = self._disconnected
         counts[text] = counts.get(text, 0) + 1
 
     def report(self) -> str:
         """Return lines that name the calls, or empty text if there were none."""
-        calls, refused = [], []
+        calls, refused, disconnected = [], [], []
         for text, total in list(self._calls.items()):  # another thread may add one
             if refusals := self._refused.get(text, 0):
                 refused.append(text + f" {refusals} times" * (refusals > 1))
-            if not (count := total - refusals):
+            if lost := self._disconnected.get(text, 0):
+                disconnected.append(text + f" {lost} times" * (lost > 1))
+            if not (count := total - refusals - lost):
                 continue
             times, failed = f" {count} times" * (count > 1), self._failures.get(text, 0)
             share = f"{failed} " * (count > 1)
@@ -84,6 +93,7 @@ class CallLog:
         notes = (
             ("have already run, and their effects remain", calls),
             ("were refused, or have failed with a PermissionError", refused),
+            ("have lost their capability, and may not have run", disconnected),
         )
         return "".join(f"note: these calls {what}: {'; '.join(texts)}\n" for what, texts in notes if texts)
 
