@@ -46,6 +46,9 @@ class Till:
     def annotated(self, amount, day: str, sizes: list[float]):
         return repr([amount, day, sizes])
 
+    def declared(self, bill: Bill, days: set[dt.date], text: str):
+        return repr([bill, days, text])
+
     def bill(self) -> Bill:
         return Bill(PRICE, DAY)
 
@@ -85,12 +88,13 @@ async def till(node):
 
 
 @pytest.mark.slow
-async def test_arguments_keep_their_types_without_a_warning(till, caplog):
+async def test_only_the_decimals_of_arguments_change_without_a_warning(till, caplog):
     HAS_NOTED_DECIMAL[0] = False
     assert await till.total(Decimal(19), postage=PRICE) == Decimal("23.90")
-    values = (1, DAY), {PRICE}, Counter("a")
-    assert await till.show(*values, due=PRICE) == repr([*values, PRICE])
-    assert await till.show(Bill(PRICE, DAY)) == repr([{"total": PRICE, "day": DAY}])
+    shown = await till.show((1, DAY), {PRICE}, Counter("a"), due=PRICE)
+    assert shown == repr([[1, "2027-01-04"], [PRICE], {"a": 1}, PRICE])
+    assert await till.show(Bill(PRICE, DAY)) == repr([{"total": PRICE, "day": "2027-01-04"}])
+    assert await till.declared(Bill(PRICE, DAY), {DAY}, PRICE) == repr([Bill(PRICE, DAY), {DAY}, "4.90"])
     assert not caplog.records
 
 
@@ -115,6 +119,7 @@ async def test_argument_that_cannot_keep_its_type_arrives_as_in_an_untyped_call(
 @pytest.mark.slow
 async def test_lookup_can_ask_for_types_and_errors(node, till):
     assert await (await node.cap_store.get("till", typed=[Bill])).bill() == Bill(PRICE, DAY)
+    assert await (await node.cap_store.get("till", typed=True)).show((1, DAY)) == repr([(1, DAY)])
     assert await (await node.cap_store.get("till", typed=False)).total(Decimal(19), PRICE) == "194.90"
     with pytest.raises(DeclinedError) as caught:
         await (await node.cap_store.get("till", errors=[DeclinedError])).decline()

@@ -1,8 +1,9 @@
-"""Keeps the types of values in a call whose callee may or may not be an actor, such as one found by name.
+"""Keeps the decimals in a call whose callee may or may not be an actor, such as one found by name.
 
 The arguments travel as the plain data of an untyped call. Their shapes (`base/typed_values/`) travel beside
 them, in a field that only a typed actor reads. Its reply is the plain data of an untyped call too, with a
-shape beside it that restores only the decimals.
+shape beside it. The shapes restore only decimals: actors of 0.4.0 expect a date as text, and a tuple as a
+list.
 
 Invariants:
 
@@ -55,13 +56,8 @@ def offer(
 
 
 def _packed(value: object) -> Packed:
-    """Return an argument as an untyped call sends it, with the shape that restores as much as possible."""
+    """Return an argument as an untyped call sends it, with the shape that restores its decimals."""
     plain = to_sendable(value, marking_decimals)
-    with suppress(TypedValueError):
-        packed = pack(value)
-        # A few types, such as arrays of dates, have other plain data in a typed call. NaN equals nothing.
-        if packed.shape is None or packed.plain == plain or repr(packed.plain) == repr(plain):
-            return Packed(plain, packed.shape)
     return Packed(plain, decimal_shape(plain))
 
 

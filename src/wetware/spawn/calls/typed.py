@@ -427,19 +427,12 @@ def _convert_to_type(value: Any, kind: Any, name: str) -> Steps[Any]:
 
 
 def _convert_offered(value: Packed, kind: object, name: str) -> Steps[object]:
-    """Convert an argument whose caller has offered its type (`offered_types.py`), or else its plain data."""
+    """Convert an argument with the decimals that its caller has offered (`offered_types.py`), or without."""
     try:
-        return (
-            yield from _convert_to_type((yield from Unpacker(_as_dictionaries).unpacking(value)), kind, name)
-        )
-    except (TypeError, TypedValueError):  # such as a date for a `str`, or an array without numpy
+        restored = yield from Unpacker(only_decimals=True).unpacking(value)
+        return (yield from _convert_to_type(restored, kind, name))
+    except (TypeError, TypedValueError):  # such as a decimal for a `str`
         return (yield from _convert_to_type(value.plain, kind, name))
-
-
-def _as_dictionaries(_name: str, stand_ins: list[object]) -> Steps[list[object]]:
-    """Keep records as an untyped call delivers them. A stand-in would not have their class either."""
-    yield len(stand_ins)
-    return [each.__plain__() if isinstance(each, Record) else each for each in stand_ins]
 
 
 def _convert_container(
