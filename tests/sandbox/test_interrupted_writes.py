@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import random
 
 import pytest
 
@@ -56,7 +57,7 @@ async def test_failed_or_cancelled_stream_leaves_the_folder_as_it_was(box, folde
 
 async def test_stream_beyond_the_limit_keeps_the_old_content_and_one_within_it_is_written(box):
     await box.files.write("memory/a", "old")
-    with pytest.raises(OSError, match=r"temporary copy.*'memory/a'") as caught:
+    with pytest.raises(OSError, match="'memory/a'") as caught:
         await box.files.write("memory/a", stream(3 * MIB))
     assert caught.value.errno == errno.ENOSPC
     assert await contents(box.files, "memory") == {"a": b"old"}
@@ -64,6 +65,30 @@ async def test_stream_beyond_the_limit_keeps_the_old_content_and_one_within_it_i
     await box.files.write("memory/a", stream(3 * MIB // 2))  # it does not fit twice
     assert await contents(box.files, "memory") == {"a": b"n" * (3 * MIB // 2)}
     assert (await box.files.stat("memory/a")).mode & 0o777 == 0o750
+
+
+@pytest.mark.parametrize("sizes", [(1, 6), (6, 7), (7, 3)])
+async def test_stream_that_fits_only_in_place_of_the_old_content_is_written_and_links_remain(box, sizes):
+    await box.files.write("memory/a", b"o" * (sizes[0] * CHUNK_BYTES))
+    assert (await box.run("import os; os.link('memory/a', 'memory/hard')")).ok
+    new = random.Random(0).randbytes(sizes[1] * CHUNK_BYTES)
+
+    async def parts():
+        for start in range(0, len(new), 100_000):
+            yield new[start : start + 100_000]
+
+    await box.files.write("memory/a", parts())
+    assert await contents(box.files, "memory") == {"a": new, "hard": new}
+
+
+async def test_stream_replaces_a_file_in_a_read_only_folder_whole_or_not_at_all(box):
+    await box.files.write("memory/a", "old")
+    assert (await box.run("import os; os.chmod('memory', 0o555)")).ok
+    with pytest.raises(ConnectionResetError):
+        await box.files.write("memory/a", stream(MIB, ConnectionResetError()))
+    assert await contents(box.files, "memory") == {"a": b"old"}
+    await box.files.write("memory/a", stream(MIB))
+    assert await contents(box.files, "memory") == {"a": b"n" * MIB}
 
 
 @pytest.mark.parametrize("folder", ["memory", "/granted"])

@@ -14,7 +14,13 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
-from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, LOCAL_WRITE_BYTES, FileInfo, text_of
+from wetware.wasm.posix.sandbox_access import (
+    CHUNK_BYTES,
+    LOCAL_WRITE_BYTES,
+    MAX_REPLACEMENT_BYTES,
+    FileInfo,
+    text_of,
+)
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine, MutableSequence, Sequence
@@ -29,6 +35,7 @@ DEFAULT_READ_BYTES: Final = 256 << 20
 MAX_ENTRIES: Final = 200_000
 """For one listing or removal. A program that keeps creating files would otherwise prolong it for ever."""
 _MAX_LINKS: Final = 40
+_SPACE_ERRNOS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 
 _Path: TypeAlias = str | os.PathLike[str]
 
@@ -71,7 +78,8 @@ class Files:
 
         If the content exceeds the sandbox's limits or a disk's free space, or if its iterable raises, the
         file stays as it was. A cancelled call leaves the old content or the new one. An iterable is
-        collected in a temporary file beside the old one, so both must fit.
+        collected in a temporary file beside the old one, or if that is impossible in the caller's memory,
+        up to 1 GiB.
         """
         if isinstance(content, AsyncIterable):
             await self._write_stream(path, _Stream(content))
@@ -123,24 +131,48 @@ class Files:
         staged = temporary_path(posixpath.dirname(target))
         try:
             async with _undoing(lambda: self._call("remove", staged), stream):
-                await self._create(staged, stream)
-                await uninterrupted(self._move_content(staged, target, old.mode))
+                content = await self._write_through(staged, target, old, stream)
         except OSError as error:
             if error.filename != staged or not error.errno:
                 raise
-            problem = f"{error.strerror} for a temporary copy (pass bytes, or remove the old file first)"
-            raise os_error(error.errno, os.fspath(path), problem) from None
+            raise os_error(error.errno, os.fspath(path)) from None
+        if content is not None:
+            await self.write(path, content)
 
-    async def _move_content(self, source: str, target: str, mode: int) -> None:
-        """Give a file the content of another, which is removed. Only a rename would lose its hard links."""
+    async def _write_through(self, staged: str, target: str, old: FileInfo, stream: _Stream) -> bytes | None:
+        """Overwrite a file by way of a temporary one. If that is refused, return the whole content."""
+        chunks = _chunks(stream)
+        size = 0
+        rest = bytearray()
         try:
-            await self._replace(target, source)
+            await self._call("create", staged)
+        except OSError as error:  # such as a read-only folder
+            return await _collect(rest, chunks, MAX_REPLACEMENT_BYTES, error)
+        try:
+            async for chunk in chunks:
+                rest[:] = chunk
+                await self._write_at(staged, size, chunk)
+                size += len(chunk)
+            rest.clear()
+            await uninterrupted(self._move_content(staged, target, old.mode, size))
         except OSError as error:
-            if error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+            if stream.has_failed or error.errno not in _SPACE_ERRNOS or size > MAX_REPLACEMENT_BYTES:
                 raise
+            # Beyond the chunk that was refused, the content can fit only in the old content's space.
+            end = await _collect(rest, chunks, min(len(rest) + old.size, MAX_REPLACEMENT_BYTES - size), error)
+            await self._call("shorten", staged, size)
+            start = await self.read(staged, limit=size)
+            await self._call("remove", staged)
+            return start + end
+        return None
+
+    async def _move_content(self, source: str, target: str, mode: int, size: int) -> None:
+        """Give a file the content of another, which is removed. Only a rename would lose its hard links."""
+        if size > MAX_REPLACEMENT_BYTES:
             await self._chmod(source, mode & 0o777)
             await self.rename(source, target)
         else:
+            await self._replace(target, source)
             await self._call("remove", source)
 
     async def _remove_new(self, path: _Path) -> None:
@@ -315,6 +347,15 @@ async def _undoing(
             with contextlib.suppress(OSError, ClosedError):  # the first error says more
                 await uninterrupted(undo())
         raise
+
+
+async def _collect(start: bytearray, chunks: AsyncIterator[memoryview], limit: int, error: OSError) -> bytes:
+    """Return `start` and the remaining chunks. Raise `error` if they have more than `limit` bytes."""
+    async for chunk in chunks:
+        start += chunk
+        if len(start) > limit:
+            raise error
+    return bytes(start)
 
 
 def temporary_path(folder: str) -> str:
