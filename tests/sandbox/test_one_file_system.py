@@ -439,13 +439,24 @@ async def test_link_that_leaves_a_grant_dangles_and_its_text_is_never_resolved(
 os.chdir("/work/project")
 os.makedirs("/work/outside")
 def errors(name):
-    calls = os.stat, os.listdir, os.utime, lambda path: open(path, "w"), lambda path: os.mkdir(f"{path}/new")
-    return sorted({error_of(call, f"{start}{name}") for call in calls for start in ("", "../project/")})
+    calls = os.stat, os.utime, lambda path: os.mkdir(f"{path}/new")
+    calls += os.listdir, open, lambda path: open(path, "w")
+    return [sorted({error_of(call, f"{start}{name}") for start in ("", "../project/")}) for call in calls]
 names = os.listdir()
 [{name: os.readlink(name) for name in names}, [*map(errors, names)], error_of(os.symlink, "/", "x")]"""
     found = await value_of(node, source, dirs=dirs, isolation=isolation)
-    assert found == [targets, [["ENOENT"]] * len(targets), "EPERM"]
+    assert found == [targets, [[["ENOENT"]] * 3 + [["EPERM"]] * 3] * len(targets), "EPERM"]
     assert sorted(each.name for each in project.parent.rglob("*")) == sorted(["outside", "project", *targets])
+
+
+async def test_host_that_opens_a_link_out_of_a_grant_gets_a_permission_error(project, dirs):
+    (project / "link").symlink_to("../outside")
+    async with AsyncSandbox(dirs=dirs) as box:
+        path = "/work/project/link"
+        assert not await box.files.exists(path)
+        for call in box.files.read, box.files.list, lambda path: box.files.write(path, "new"):
+            with pytest.raises(PermissionError):
+                await call(path)
 
 
 @pytest.mark.slow
@@ -509,3 +520,30 @@ sorted(os.listdir())"""
 async def test_private_use_characters_stand_for_themselves_in_memory(node, dirs):
     source = "name = '/\\U0010fee9'; os.mkdir(name); append(name * 2, '1'); os.listdir(name)"
     assert await value_of(node, source, dirs=dirs) == ["\U0010fee9"]
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        "os.rename('/d', 'd')",
+        "os.symlink('/d', 'd')",
+        "shutil.copytree('/d', 'd')",
+        "os.mkdir('d'); os.mkdir('d/e'); os.symlink('/d/a', 'd/a'); os.link('/d/e/b', 'd/e/b')",
+    ],
+)
+async def test_code_can_still_bring_its_inputs_into_the_working_directory_itself(step):
+    async with AsyncSandbox(env={"PWD": "/app"}) as box:
+        source = f"{step}; [text('d/a'), text('d/e/b'), sorted(os.listdir('d'))]"
+        assert await value_of(box, source, files={"d/a": "A", "d/e/b": "B"}) == ["A", "B", ["a", "e"]]
+
+
+async def test_copy_of_an_input_gives_way_only_to_its_original_and_only_while_unchanged():
+    source = """
+found = [error_of(os.symlink, "/d/b", "d/a"), error_of(os.link, "/d/b", "d/a")]
+found += [error_of(os.rename, "/e", "d")]
+append("d/a", "!")
+found += error_of(os.symlink, "/d/a", "d/a"), error_of(os.mkdir, "d"), error_of(os.rename, "/d", "d")
+[*found, error_of(os.mkdir, "/e"), text("d/a")]"""
+    async with AsyncSandbox(env={"PWD": "/app"}) as box:
+        found = await value_of(box, source, files={"d/a": "A", "d/b": "B", "e/a": "E"})
+    assert found == [*["EEXIST", "EEXIST", "ENOTEMPTY"] * 2, "EEXIST", "A!"]

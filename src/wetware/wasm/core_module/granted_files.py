@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_store import FileStore
-from wetware.wasm.files.file_types import CREATE, TRUNCATE, FileError
+from wetware.wasm.files.file_types import CREATE, TRUNCATE, FileError, refusing_outside_links
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.calls import descriptors, paths
 from wetware.wasm.posix.calls.invocation import FileCaller, attempt_of
@@ -84,6 +84,7 @@ class GrantedFiles:
             raise FileError(abi.EBADF)
         return self.get(at).descriptor.number
 
+    @refusing_outside_links
     def open_descriptor(
         self, _waker: Waker, path: str, oflags: int, /, **options: Unpack[OpenOptions]
     ) -> int:

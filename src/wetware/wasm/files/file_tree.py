@@ -59,7 +59,13 @@ from wetware.wasm.files.tree_changes import (
 )
 from wetware.wasm.files.tree_locks import TreeLocks
 from wetware.wasm.files.tree_paths import PathFinder, check_move, resolve, walk
-from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable, copy_of
+from wetware.wasm.files.tree_storage import (
+    ENTRY_BYTES,
+    TreeStorage,
+    check_writable,
+    copy_of,
+    unchanged_copies,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -704,7 +710,8 @@ class FileTree(TreeLocks):
                     self._standard[standard] = None
                     return
             is_unused = any(node in nodes for *_, nodes in self._unused_folders())
-            if not (is_unused or node in self._unlisted_folders()):
+            is_copy = node.is_folder and unchanged_copies(node)  # in 0.4.0, inputs were only in `/`
+            if not (is_unused or is_copy or node in self._unlisted_folders()):
                 raise FileError(abi.EEXIST)
             return
         if node is None:
@@ -737,6 +744,9 @@ class FileTree(TreeLocks):
         check_writable(node)
         if node.is_folder and self.changed.is_at_or_below(there[-1], node):
             raise FileError(abi.EINVAL)
+        if node.is_folder and replaced is not None:
+            self._storage.remove_copy(there[-1], last, node)
+            replaced = there[-1].content.get(last)
         check_move(node, above, replaced)
         self._storage.link(there, last, node, moved=(above[-1], name))
 
@@ -749,7 +759,7 @@ class FileTree(TreeLocks):
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         node = self._existing_node(directory, path, lookup)
-        above, name = self._resolve_new_link(other, new)
+        above, name = self._resolve_new_link(other, new, None if node.is_folder else node)
         if node.is_folder:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
@@ -757,7 +767,8 @@ class FileTree(TreeLocks):
         self._storage.link(above, name, node)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        above, name = self._resolve_new_link(directory, path)
+        source = self.node_at(target) if target.startswith("/") else None
+        above, name = self._resolve_new_link(directory, path, source)
         self._storage.link(
             above, name, self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, target)
         )
@@ -766,9 +777,14 @@ class FileTree(TreeLocks):
         above, name = self._resolve_new_link(directory, path)
         self._storage.create(above, name, FILETYPE_FIFO).mode = mode & ~self.user.umask
 
-    def _resolve_new_link(self, directory: int, path: str) -> tuple[list[Node], str]:
-        """Resolve the path of a link that is to be created, and return its parent folders and its name."""
+    def _resolve_new_link(
+        self, directory: int, path: str, source: Node | None = None
+    ) -> tuple[list[Node], str]:
+        """Return the parent folders and the name of a new link, which replaces the copy of its `source`."""
         above, name, node = self._find_entry(directory, path)
+        if source is not None and name and not path.endswith("/") and node not in self._above_grants:
+            self._storage.remove_copy(above[-1], name, source)
+            node = above[-1].content.get(name)
         if node is not None or path.endswith("/"):
             raise FileError(abi.ENOENT if node is None else abi.EEXIST)
         return above, name

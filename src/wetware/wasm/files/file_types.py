@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import errno
-from typing import TYPE_CHECKING, Any, Final
+import functools
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from wetware.wasm.common import abi
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
 __all__ = [
     "CREATE",
@@ -35,7 +36,11 @@ __all__ = [
     "Stat",
     "as_file_error",
     "file_error",
+    "refusing_outside_links",
 ]
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
 
 MAX_TRANSFER_BYTES: Final = 256 * 1024
 """The maximum number of bytes that one call reads or writes."""
@@ -125,13 +130,26 @@ class FileError(OSError):
 
 
 class OutsideLinkError(FileError):
-    """A path leads through a link out of its granted directory. Guests see the error of a dangling link."""
+    """A path leads through a link out of its granted directory. To `stat`, it is a dangling link."""
 
     def __init__(self) -> None:
         super().__init__(abi.ENOENT)
 
     def copy(self) -> FileError:
         return OutsideLinkError()
+
+
+def refusing_outside_links(opening: Callable[_P, _T]) -> Callable[_P, _T]:
+    """Make a function that opens a path fail with EPERM at such a link, as programs of 0.4.0 expect."""
+
+    @functools.wraps(opening)
+    def refusing(*arguments: _P.args, **options: _P.kwargs) -> _T:
+        try:
+            return opening(*arguments, **options)
+        except OutsideLinkError:
+            raise FileError(abi.EPERM) from None
+
+    return refusing
 
 
 def file_error(error: OSError | OverflowError) -> FileError:

@@ -80,8 +80,8 @@ def make_folder(mounts: Mounts, place: Place) -> Place | None:
 
 def places_for_link(mounts: Mounts, source: Place, target: Place) -> tuple[Place, Place]:
     """Return the places of a new hard link, in one store. Raises `FileError`."""
-    if target.node is not None:
-        raise FileError(abi.EEXIST)
+    if target.node is not None and (source.node is None or target.node.original is not source.node):
+        raise FileError(abi.EEXIST)  # but the tree may replace an input's copy
     target = place_for_new_name(mounts, target)
     if target.files is not mounts.tree:
         source = place_for_file(mounts, source, truncates=False)

@@ -27,11 +27,11 @@ from wetware.wasm.files.limit_reports import report_limit
 from wetware.wasm.files.tree_paths import MAX_DEPTH
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from wetware.wasm.files.tree_changes import TreeJournal
 
-__all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable", "copy_of"]
+__all__ = ["ENTRY_BYTES", "TreeStorage", "check_writable", "copy_of", "unchanged_copies"]
 
 ENTRY_BYTES: Final = 512
 """The memory charged for each directory entry, including `_INCLUDED_TEXT_BYTES` of its name and target."""
@@ -67,6 +67,24 @@ def copy_of(content: Chunks | bytearray) -> Chunks | bytearray:
     for at in range(0, len(content), CHUNK_BYTES):
         copy.write(at, content.read(at, at + CHUNK_BYTES))
     return copy
+
+
+def unchanged_copies(top: Node, source: Node | None = None) -> list[Node]:
+    """Return the files at or below a node if all are spare, closed copies: of those in `source`, if given."""
+    found: list[Node] = []
+    pending: list[Iterator[tuple[Node, Node | None]]] = [iter([(top, source)])]
+    while pending:
+        node, original = next(pending[-1], (None, None))
+        if node is None:
+            pending.pop()
+        elif node.is_folder and node.content and node.space is top.space:
+            inner = original.content if original is not None and original.is_folder else {}
+            pending.append(zip(node.content.values(), map(inner.get, node.content), strict=True))
+        elif node.is_spare and node.original and not node.users and (not source or node.original is original):
+            found.append(node)
+        else:
+            return []
+    return found
 
 
 class TreeStorage:
@@ -193,6 +211,20 @@ class TreeStorage:
             if size > kept_bytes:
                 size -= len(node.content)
                 self._remove_input(node)
+
+    def remove_copy(self, folder: Node, name: str, source: Node) -> None:
+        """Remove an entry if it is the unchanged copy of `source`, so that a program can put that there."""
+        node = folder.content.get(name)
+        if (
+            node is not None
+            and node.space is folder.space is source.space
+            and (copies := unchanged_copies(node, source))
+        ):
+            for each in copies:
+                self.keep(each)  # or its original would become a leftover
+            if node.is_folder:
+                self.empty(node)
+            self.unlink(folder, name)
 
     def keep(self, node: Node) -> None:
         """Record that the program relies on a file, so that neither it nor its twin is spare."""

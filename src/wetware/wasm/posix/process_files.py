@@ -22,6 +22,7 @@ from wetware.wasm.files.file_types import (
     FileError,
     FileUser,
     Stat,
+    refusing_outside_links,
 )
 from wetware.wasm.files.granted_inputs import (
     discard_hidden,
@@ -129,6 +130,7 @@ class ProcessFiles(DescriptorTable):
         return self.get(number)
 
     # --- opening
+    @refusing_outside_links
     def open(
         self,
         path: str,

@@ -24,7 +24,15 @@ from blake3 import blake3
 from wetware.wasm.common import abi
 from wetware.wasm.common.bytes_as_text import bytes_of, text_of
 from wetware.wasm.files.confined_paths import escape_name, unescape_path
-from wetware.wasm.files.file_types import CREATE, EXCLUSIVE, FILETYPE_FIFO, TRUNCATE, FileError, Stat
+from wetware.wasm.files.file_types import (
+    CREATE,
+    EXCLUSIVE,
+    FILETYPE_FIFO,
+    TRUNCATE,
+    FileError,
+    Stat,
+    refusing_outside_links,
+)
 from wetware.wasm.files.granted_inputs import (
     discard_hidden,
     follow_rename,
@@ -121,6 +129,7 @@ def _open_at(
     return open_at(caller, at, _lookup_flag_bits(path_flags), path, oflags, frozenset(wanted or ()))
 
 
+@refusing_outside_links
 def open_at(
     caller: Caller, at: Descriptor, lookup: int, path: str, oflags: int, wanted: frozenset[str]
 ) -> Descriptor:
