@@ -19,6 +19,19 @@ LARGE = 3_000_000
 NIGHTLY = pytest.mark.nightly
 
 
+class Barrier:
+    def __init__(self):
+        self.count = 0
+        self.is_full = asyncio.Event()
+
+    async def wait(self, count, content):
+        self.count += 1
+        if self.count == count:
+            self.is_full.set()
+        await self.is_full.wait()
+        return len(content)
+
+
 class Peer:
     def __init__(self):
         self.seen = {}
@@ -253,6 +266,13 @@ async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memor
         assert not any(call.done() for call in calls[:4])
         for call in calls:
             call.cancel()
+
+
+async def test_actor_with_enough_memory_holds_as_many_waiting_large_calls_as_in_0_4_0(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
+    async with await node.actor(Barrier, limits={"memory": "1GiB"}) as actor:
+        content = "x" * 3_000_000
+        assert await asyncio.gather(*(actor.wait(43, content) for _ in range(43))) == [len(content)] * 43
 
 
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):

@@ -205,6 +205,7 @@ class GuestConnection:
             pipe.peer.connection.spare_bytes = self.process.buffers.room_for_messages
             pipe.peer.connection.borrow_bytes = self.process.buffers.borrow
             pipe.peer.connection.flow.room.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
+            pipe.peer.connection.flow.room.peer_bytes = ConnectionLimits().call_bytes_in
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
             if self.process.direct_calls is not None:
