@@ -47,7 +47,7 @@ async def app(scope: dict[str, Any], receive: Any, send: Any) -> None:
         status, content = await route(scope["method"], scope["path"], body)
     except (KeyError, TypeError, ValueError) as error:
         status, content = 400, f"invalid request: {error}"
-    except LookupError as error:  # the store is electing a leader, for example
+    except (LookupError, PermissionError) as error:  # the store has no leader, or a disk is full
         status, content = 503, f"try again: {error}"
     await send(
         {"type": "http.response.start", "status": status, "headers": [(b"content-type", b"text/plain")]}

@@ -275,14 +275,20 @@ def resources_of(pid):
 
 async def check_that_resources_level_off(soak, seconds):
     """Compare the second quarter of a period with its last."""
-    groups = {"node": soak.nodes, "worker": soak.workers, "client": soak.clients}
     samples = defaultdict(list)
     for _ in range(120):
         await asyncio.sleep(seconds / 120)
-        for kind, group in groups.items():
-            for number, each in group.running.items():
-                for resource, used in resources_of(each.process.pid).items():
-                    samples[f"{kind} {number} {resource}"].append(used)
+        # Replicas move between the nodes, so only their sum is steady.
+        used = {
+            "nodes": sum((resources_of(each.process.pid) for each in soak.nodes.running.values()), Counter())
+        }
+        for kind, group in ("worker", soak.workers), ("client", soak.clients):
+            used |= {
+                f"{kind} {number}": resources_of(each.process.pid) for number, each in group.running.items()
+            }
+        for name, amounts in used.items():
+            for resource, amount in amounts.items():
+                samples[f"{name} {resource}"].append(amount)
     grown = []
     for name, values in samples.items():
         size = len(values) // 4
