@@ -8,7 +8,7 @@ import pytest
 
 from wetware import AsyncSandbox, Dir
 from wetware.api.handles import SandboxFiles
-from wetware.errors import ClosedError
+from wetware.errors import BrokenError, ClosedError
 from wetware.wasm.posix.sandbox_access import CHUNK_BYTES
 
 MIB = 1 << 20
@@ -53,6 +53,53 @@ async def test_failed_or_cancelled_stream_leaves_the_folder_as_it_was(box, folde
         with pytest.raises(asyncio.CancelledError):
             await writing
         assert await contents(box.files, folder) == before
+
+
+@pytest.mark.parametrize("first", [b"", b"the start", b"a start that is longer than the retry"])
+@pytest.mark.parametrize("exists", [False, True])
+async def test_abandoned_stream_spares_a_later_write_of_the_same_file(box, exists, first):
+    async def stalling():
+        yield first
+        stalled.set()
+        await asyncio.Future()
+
+    stalled = asyncio.Event()
+    if exists:
+        await box.files.write("memory/a", b"")
+    abandoned = asyncio.create_task(box.files.write("memory/a", stalling()))
+    await stalled.wait()
+    await box.files.write("memory/a", "the whole retry")
+    abandoned.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await abandoned
+    assert await contents(box.files, "memory") == {"a": b"the whole retry"}
+
+
+async def test_temporary_copy_of_a_private_file_is_private(box, tmp_path):
+    async def secret():
+        yield b"new"
+        modes.extend(each.stat().st_mode & 0o777 for each in path.parent.iterdir())
+
+    modes, path = [], tmp_path / "granted" / "key"
+    path.write_text("old")
+    path.chmod(0o600)
+    await box.files.write("/granted/key", secret())
+    assert modes == [0o600, 0o600]
+
+
+async def test_cancellation_is_raised_even_if_the_node_is_lost_during_the_undoing(box, monkeypatch):
+    async def lost(*_arguments):
+        raise BrokenError("the node was lost")
+
+    async def stalling():
+        yield b"new"
+        monkeypatch.setattr(SandboxFiles, "_call", lost)
+        timeout.reschedule(0)
+        await asyncio.Future()
+
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(None) as timeout:
+            await box.files.write("memory/a", stalling())
 
 
 async def test_stream_beyond_the_limit_keeps_the_old_content_and_one_within_it_is_written(box):

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from wetware.base.uninterrupted import uninterrupted
-from wetware.errors import ClosedError, LimitError, WetwareError
+from wetware.errors import LimitError, WetwareError
 from wetware.sandbox.connection import encoded, os_error
 from wetware.sandbox.run import as_bytes
 from wetware.wasm.posix.sandbox_access import (
@@ -116,14 +116,11 @@ class Files:
         await uninterrupted(overwrite())
 
     async def _write_stream(self, path: _Path, stream: _Stream) -> None:
-        try:
+        old = None
+        with contextlib.suppress(FileNotFoundError):
             old = await self.stat(path)
-        except FileNotFoundError:
-            async with _undoing(lambda: self._remove_new(path), stream):
-                await self._create(path, stream)
-            return
-        if not old.size:
-            async with _undoing(lambda: self._call("shorten", path, 0), stream):
+        if old is None or not old.size:
+            async with _undoing(lambda: self._discard_partial(path, stream, is_new=old is None), stream):
                 await self._create(path, stream)
             return
         await self.check_writable(path)
@@ -139,6 +136,12 @@ class Files:
         if content is not None:
             await self.write(path, content)
 
+    async def _discard_partial(self, path: _Path, stream: _Stream, *, is_new: bool) -> None:
+        """Undo a stream, unless the size shows that a later write, such as a retry, has replaced the file."""
+        size = (await self.stat(path)).size
+        if stream.yielded_bytes and stream.written_bytes <= size <= stream.yielded_bytes:
+            await (self._remove_new(path) if is_new else self._call("shorten", path, 0))
+
     async def _write_through(self, staged: str, target: str, old: FileInfo, stream: _Stream) -> bytes | None:
         """Overwrite a file by way of a temporary one. If that is refused, return the whole content."""
         chunks = _chunks(stream)
@@ -148,6 +151,8 @@ class Files:
             await self._call("create", staged)
         except OSError as error:  # such as a read-only folder
             return await _collect(rest, chunks, MAX_REPLACEMENT_BYTES, error)
+        with contextlib.suppress(OSError):  # the file system has no modes
+            await self._chmod(staged, 0o600)  # the old file may be hidden from the host's other users
         try:
             async for chunk in chunks:
                 rest[:] = chunk
@@ -316,16 +321,21 @@ class Files:
 
 
 class _Stream:
-    """The caller's iterable, which notes whether an error was its own."""
+    """The caller's iterable, which notes its progress, and whether an error was its own."""
 
     def __init__(self, content: AsyncIterable[bytes]) -> None:
         self._content = content
         self.has_failed = False
+        self.yielded_bytes = 0
+        self.written_bytes = 0  # a writer requests a part only after it has written the previous one
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         try:
             async for part in self._content:
-                yield as_bytes(part, "content")
+                content = as_bytes(part, "content")
+                self.yielded_bytes += len(content)
+                yield content
+                self.written_bytes = self.yielded_bytes
         except Exception:
             self.has_failed = True
             raise
@@ -344,7 +354,7 @@ async def _undoing(
     except (Exception, asyncio.CancelledError) as error:
         is_lost = isinstance(error, WetwareError) and not isinstance(error, OSError)
         if not is_lost or (stream is not None and stream.has_failed):
-            with contextlib.suppress(OSError, ClosedError):  # the first error says more
+            with contextlib.suppress(OSError, WetwareError):  # the first error says more
                 await uninterrupted(undo())
         raise
 
