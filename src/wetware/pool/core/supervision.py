@@ -40,6 +40,7 @@ https://www.erlang.org/doc/system/sup_princ.html.
 
 from __future__ import annotations
 
+import math
 from collections import Counter, deque
 from dataclasses import dataclass
 from heapq import heappop, heappush
@@ -195,7 +196,7 @@ class Supervision:
                     f"child {name!r} has the unknown restart policy {restart!r}: use one of "
                     f"{', '.join(get_args(Restart))}"
                 )
-        period = to_seconds("period", period)
+        period = to_seconds("period", period, maximum=math.inf)
         if intensity < 0 or period <= 0:
             raise LocalError("intensity must be 0 or more, and period must be a positive number of seconds")
         if max_failures is not None and (type(max_failures) is not int or max_failures < 0):
