@@ -527,6 +527,7 @@ async def test_private_use_characters_stand_for_themselves_in_memory(node, dirs)
     [
         "os.rename('/d', 'd')",
         "os.symlink('/d', 'd')",
+        "os.symlink('/d/', 'd')",
         "shutil.copytree('/d', 'd')",
         "os.mkdir('d'); os.mkdir('d/e'); os.symlink('/d/a', 'd/a'); os.link('/d/e/b', 'd/e/b')",
     ],

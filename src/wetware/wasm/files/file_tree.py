@@ -767,7 +767,7 @@ class FileTree(TreeLocks):
         self._storage.link(above, name, node)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        source = self.node_at(target) if target.startswith("/") else None
+        source = self.node_at(target.rstrip("/")) if target.startswith("/") else None
         above, name = self._resolve_new_link(directory, path, source)
         self._storage.link(
             above, name, self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, target)
