@@ -120,7 +120,7 @@ def test_application_survives_the_loss_of_a_node(cluster):
     assert ask("function", "show", "refund-fraud-1", "--wait")["value"] == "refused: no, this is fraud"
     assert request(f"{api}/customers/bob") == "1 requested 300: tea\n2 refund 1 paid\n"
     python(cluster, "-c", REPORT_NOW)
-    assert block_until(lambda: request(f"{api}/report")) == "2 refunds, 320.00 in total"
+    assert block_until(lambda: request(f"{api}/report")) == "2 refunds, 320 in total"
 
     source = cluster.folder / "twice.py"
     source.write_bytes(b"\xef\xbb\xbfasync def twice(n):\r\n    return n * await expect()\r\n")
