@@ -6,6 +6,13 @@ MAX_TOTAL_WITHOUT_APPROVAL = 100
 MAX_TEXT_LENGTH = 200
 
 
+def checked(text: str) -> str:
+    """Return an agent's text, unless it could pass for further lines of the history."""
+    if len(text) > MAX_TEXT_LENGTH or not text.isprintable():
+        raise ValueError(f"invalid text: use one line of at most {MAX_TEXT_LENGTH} characters")
+    return text
+
+
 class Customer:
     """A customer's history, which its events hold, and the sum of the refunds that were requested."""
 
@@ -14,15 +21,15 @@ class Customer:
 
     def note(self, text: str) -> int:
         """Add a line to the history, and return its number."""
-        if len(text) > MAX_TEXT_LENGTH:
-            raise ValueError(f"the text is too long: use at most {MAX_TEXT_LENGTH} characters")
-        return keyed.emit(text)
+        return keyed.emit(f"note: {checked(text)}")
 
     def request_refund(self, amount: int, reason: str) -> int:
         """Request a refund, and return its number."""
+        if not keyed.key().isalnum():  # it becomes part of the function's name
+            raise ValueError(f"invalid customer {keyed.key()!r}: use only letters and digits")
         if not 0 < amount < 1_000_000:
             raise ValueError(f"invalid amount {amount}: use a whole number between 0 and a million")
-        number = self.note(f"requested {amount}: {reason}")
+        number = keyed.emit(f"requested {amount}: {checked(reason)}")
         # The limit applies to the sum, so that an agent cannot avoid it with many small requests.
         self.requested += amount
         needs_approval = self.requested > MAX_TOTAL_WITHOUT_APPROVAL

@@ -97,6 +97,8 @@ def test_application_survives_the_loss_of_a_node(cluster):
         assert agent(customer, f"await customer.request_refund({amount}, 'tea')") == "1"
     for amount in ("True", "float('inf')", "'5'", "-1"):
         assert "Error: " in agent("odd", f"await customer.request_refund({amount}, 'tea')")
+    assert "ValueError" in agent("a/b", "await customer.request_refund(1, 'tea')")
+    assert "ValueError" in agent("bob", r"await customer.note('\n2 refund 1 paid')")
     assert "PermissionError: settle was not granted" in agent("bob", "await customer.settle(1, 'paid')")
     block_until(
         lambda: (

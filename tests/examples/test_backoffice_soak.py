@@ -16,6 +16,7 @@ import sqlite3
 import statistics
 import time
 from collections import Counter, defaultdict
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -139,6 +140,7 @@ async def soaking(fleet, monkeypatch, client_count):
             yield soak
             await asyncio.gather(*map(soak.clients.stop, range(client_count)))
             await check(soak, client)
+            await asyncio.gather(*map(soak.workers.stop, range(2)))
             for task in people:
                 task.cancel()
     for process in [*fleet.nodes, *soak.workers.all, *soak.clients.all]:
@@ -211,6 +213,8 @@ async def check(soak, client):
     print(f"{len(soak.answered)} approvals, {len(due)} payments")
     print(f"seconds per step: median {statistics.median(durations):.3f}, longest {durations[-1]:.0f}")
     assert durations[-1] < PATIENCE
+    for outcomes in calls, uploads:  # a cluster that refuses everything would lose nothing
+        assert sum(outcome == "acknowledged" for outcome, _ in outcomes.values()) > len(outcomes) / 2
 
 
 def check_refunds(key, history, total):
@@ -236,15 +240,13 @@ async def check_jobs(soak, client, uploads, payments):
                 return response.body.decode() if response.status == 200 else None
         return None
 
-    def page(path):
-        return until(lambda: read(path), seconds=PATIENCE)
-
     for tag, (outcome, _) in uploads.items():
         if outcome == "acknowledged":
-            assert await page(f"/uploads/{tag}") == tag.upper()
+            assert await until(partial(read, f"/uploads/{tag}"), seconds=PATIENCE) == tag.upper()
     await (await client.jobs("reports")).add(["now"])
     total = sum(amount for _, _, amount in payments)
-    assert await page("/report") == f"{len(payments)} refunds, {total} in total"
+    report = f"{len(payments)} refunds, {total} in total"
+    await until(lambda: read("/report"), lambda found: found == report, seconds=PATIENCE)
 
 
 @pytest.mark.timeout(1800)
@@ -332,3 +334,6 @@ async def test_hour_of_mishaps_loses_repeats_and_leaks_nothing(fleet, monkeypatc
         async with mishaps(excluded=ENDING_EVENTS):
             grown = await check_that_resources_level_off(soak, 20 * MINUTES)
     assert grown == []
+    warnings = [each["message"] for node in fleet.nodes for each in node.told("warning")]
+    assert any("no space left" in each for each in warnings), "no node has met its full disk"
+    assert ["unknown", "timed out"] in outcomes_of(soak, "call").values()
