@@ -9,10 +9,12 @@ from waiting import until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net import local_socket
+from wetware.cluster.net.account_login import log_in
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, dial
 from wetware.cluster.net.local_socket import connect_locally, is_unix_transport, listen_locally
 from wetware.cluster.net.tls import Tls, channel_of
+from wetware.errors import BrokenError
 
 ANNA, BERT, ROGUE = key(1), key(2), key(3)
 
@@ -32,6 +34,15 @@ async def test_local_socket_authenticates_both_ends():
         await until(lambda: ear.heard == b"hello")
         channel = channel_of(vat.connect_transport(mine.transport))
         assert (channel.local, channel.remote) == (BERT.peer, ANNA.peer)
+
+
+async def test_login_on_a_lost_connection_is_an_error_that_callers_retry():
+    async with start_listener() as (_, address, came), Vat() as vat:
+        connection = vat.connect_transport((await dial(address, Tls(BERT), RING, "ww")).transport)
+        (await came_in(came)).transport.abort()
+        await until(lambda: connection.extra("ssl_object") is None)
+        with pytest.raises(BrokenError, match="lost before the login"):
+            await log_in(connection, BERT)
 
 
 async def test_data_sent_right_after_the_handshake_is_delivered():

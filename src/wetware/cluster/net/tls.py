@@ -38,7 +38,7 @@ from wetware.cluster.net.certificate import (
     node_pem,
     peer_of_certificate,
 )
-from wetware.errors import InternalError
+from wetware.errors import BrokenError, InternalError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -134,7 +134,13 @@ class Tls:
 
 
 def channel_of(connection: Connection) -> Channel:
-    """Return a connection's `Channel`: the peer ids of both ends, and the hashes of their verified keys."""
+    """Return a connection's `Channel`: the peer ids of both ends, and the hashes of their verified keys.
+
+    Raises:
+        BrokenError: the connection has ended.
+    """
+    if connection.is_closed:  # it no longer has its transport
+        raise BrokenError("the connection was lost before the login")
     ssl_object = connection.extra("ssl_object")  # noqa: S610 - no Django here
     if not isinstance(ssl_object, _PeerCheckingSSLObject) or ssl_object.peer is None:
         raise InternalError("this connection has not completed a verified TLS handshake")
