@@ -11,7 +11,7 @@ import virtual_time
 from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LocalError
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.pool.core.placement import Candidate
@@ -250,6 +250,38 @@ def test_singleton_does_not_overlap_with_a_removed_replica(monkeypatch, command,
             await service.ready()
             assert [change for _, change, _, _ in log] == [-1, 1]
             assert summary == "replica 0 is starting: waiting for its previous process to exit"
+
+    for seed in range(3):
+        virtual_time.run(scenario(seed))
+
+
+@pytest.mark.parametrize("drain", [0, 40])
+@pytest.mark.parametrize("count", [2, 3])
+def test_update_with_a_fixed_port_takes_a_free_node_or_is_rolled_back(monkeypatch, count, drain):
+    spawn = Node.spawn
+
+    async def spawn_and_bind(node, program, **spec):
+        if any(not each._end.done() for each in node.processes):
+            raise LocalError("another program is already listening on that address")
+        return await spawn(node, program, **spec)
+
+    monkeypatch.setattr(Node, "spawn", spawn_and_bind)
+    monkeypatch.setattr(Process, "site", BusySite())
+
+    async def scenario(seed):
+        nodes, service = start_cluster(random.Random(seed), [], monkeypatch, count, trouble=0.0)
+        options = {"serve": "0.0.0.0:80", "max_surge": 1, "drain": drain}
+        try:
+            await service.run(b"first", replicas=2, **options)
+            await asyncio.sleep(120)
+            await service.update(b"second", **options)
+            await asyncio.sleep(300)
+            running = [each.program for node in nodes for each in node.processes if not each._end.done()]
+            assert running == [b"second" if count == 3 else b"first"] * 2
+            assert ("add a node" in str(await service.state())) == (count == 2)
+        finally:
+            for node in nodes:
+                await node.die()
 
     for seed in range(3):
         virtual_time.run(scenario(seed))

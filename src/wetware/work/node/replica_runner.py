@@ -54,7 +54,7 @@ from wetware.work.core.replicas import (
 )
 from wetware.work.core.scaling import SCALING_KEY, Scaling
 from wetware.work.core.schedule import QueueLimits
-from wetware.work.core.waiting import RefusedError, StartError, classify_start_error
+from wetware.work.core.waiting import RefusedError, StartError, WaitingError, classify_start_error
 from wetware.work.endpoints import dns_label, endpoint_of, route_of
 from wetware.work.node.actor_replicas import ActorReplicas, StartedReplica, wait_until_loaded
 from wetware.work.node.last_output import last_output
@@ -91,6 +91,13 @@ MAX_OUTPUT_BYTES: Final = 4000
 
 
 _log: Final = logging.getLogger("wetware.jobs")
+
+
+def _fixed_address(version: Version) -> str:
+    """Return the address on which a version listens; "" if it has none, or takes any free port."""
+    serve = version.spec.get("serve")
+    address = str(serve.get("address", "")) if isinstance(serve, dict) else ""
+    return "" if address.endswith(":0") else address
 
 
 class ReplicaRunner(TaskRunner[Replica]):
@@ -199,13 +206,27 @@ class ReplicaRunner(TaskRunner[Replica]):
         try:
             if not (is_for_me := self._is_eligible(version)) and version.where:
                 return f"it needs {describe_needed_node(version.where)}"
-            if refusal := await self._policy_refusal(queue, version):
+            if refusal := await self._policy_refusal(queue, version) or self._port_refusal(queue, version):
                 return refusal
             if not is_for_me:  # after the policy, whose refusal other nodes probably share
                 return "it needs a node that was started without --no-work"
             await resolve_spec(self._session(queue.split("/")[1]), version.spec, ServiceSpec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
+        return ""
+
+    def _port_refusal(self, queue: str, version: Version) -> str:
+        """Return why an update cannot start a replica beside this node's own, or "" if it can."""
+        known = self._services[queue]
+        address = _fixed_address(version)
+        if not (address and version.max_surge and known.service is not None and known.service.before):
+            return ""
+        for place, _ in self._run_records:
+            if place.queue == queue:
+                copy, _ = known.copies.get(place.key_as_int, (None, 0))
+                running = known.versions.get(known.service.before if copy is None else copy.version)
+                if running is not None and _fixed_address(running) == address:
+                    return f"another replica listens on {address}: add a node, or set max_surge to 0"
         return ""
 
     async def _policy_refusal(self, queue: str, version: Version) -> str:
@@ -264,6 +285,8 @@ class ReplicaRunner(TaskRunner[Replica]):
         service = known.service
         if service is None or (wanted := known.versions.get(service.version)) is None:
             return
+        if refusal := self._port_refusal(place.queue, wanted):
+            raise WaitingError(refusal, lambda: bool(self._port_refusal(place.queue, wanted)))
         check = self._refusal_reason if service.before else self._policy_refusal
         if refusal := await check(place.queue, wanted):
             raise RefusedError(refusal)

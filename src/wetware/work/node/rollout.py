@@ -162,6 +162,8 @@ class Rollout:
                 await self._worker.write_records(
                     expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()}
                 )
+        elif known.stopping:  # its node may accept the replica once the port is free
+            self._unplaced_since.clear()
         elif service.before:
             now = asyncio.get_running_loop().time()
             if (
