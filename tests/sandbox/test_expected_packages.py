@@ -113,6 +113,10 @@ async def test_package_behaves_as_documented(node, package, says):
     for extra in set(re.findall(r"^\[?`(\w+)`(?!;)", says)) - installed:
         pytest.skip(f"the extra {extra} is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")
+    if package == "soundfile" and "crypto" in installed:  # with cffi it installs, but lacks its C library
+        result = await node.run("import soundfile", packages=[package], limits=limits)
+        assert "sndfile library not found" in result.stderr
+        return
     if package not in WORK:
         requirement = "gensim>=1" if package == "gensim" else package
         with pytest.raises(LocalError):
