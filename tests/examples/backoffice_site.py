@@ -144,7 +144,8 @@ class Programs:
         process.send(signal.SIGTERM)
         await until(process.process.poll, lambda code: code is not None, seconds=PATIENCE)
         process.close()
-        assert process.process.returncode == 0, process.errors.decode()
+        # A worker that was only just started has no handler for the signal yet.
+        assert process.process.returncode in (0, -signal.SIGTERM), process.errors.decode()
 
 
 class Workers(Programs):
