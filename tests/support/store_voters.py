@@ -27,8 +27,8 @@ def wait_for_three_voters(fleet, node, max_lag=0, **options):
     block_until(reports_three)
 
 
-async def until_three_vote(store, revision=0):
+async def until_three_vote(store, revision=0, max_lag=0):
     """Wait until a store reports three voters that have reached this revision."""
     async with asyncio.timeout(WAIT_SECONDS):
-        while not has_three_voters((await read_status(store)).nodes, revision):  # noqa: ASYNC110 - no event
+        while not has_three_voters((await read_status(store)).nodes, revision, max_lag):  # noqa: ASYNC110 - no event
             await asyncio.sleep(0.05)
