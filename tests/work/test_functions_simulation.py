@@ -283,7 +283,8 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
         results = {name: await _until_done(functions.wait, name) for name in names}
     for name in names:
         events = (await _until_done(functions.details, name)).history
-        assert [each for each in events if each.kind == "warning"] == []
+        warnings = {each.text for each in events if each.kind == "warning"}
+        assert warnings <= {"cannot save the function: the disk is nearly full"}  # the simulation causes that
     for task in others:
         task.cancel()
     await asyncio.wait(others)
