@@ -176,13 +176,10 @@ async def test_every_write_to_a_full_disk_gives_enospc(node, isolation):
 
 @needs_shell
 async def test_commands_start_when_tmp_is_full(node, isolation):
-    async def stream():  # unlike bytes that do not fit, its beginning stays
-        yield bytes(80 << 20)
-
     async with node.interpreter(limits={"memory": "80MiB"}, isolation=isolation) as session:
         await session.commands.run("true")
         with pytest.raises(OSError, match="No space left"):
-            await session.files.write("/tmp/full", stream())
+            await session.files._create("/tmp/full", bytes(80 << 20))  # `write` would undo it
         result = await session.commands.run("ls /tmp | cat; rm /tmp/full; ls /tmp")
         assert (result.stdout, result.stderr) == ("full\n", "")
 
