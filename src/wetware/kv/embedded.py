@@ -15,7 +15,7 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.builder import MessageBuilder, root_template
-from wetware.errors import OutcomeUnknownError
+from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv.changed_items import ChangedItems
 from wetware.kv.core.entries import (
     OPEN_RESERVE_ENTRY,
@@ -79,6 +79,13 @@ class _StoreStateMachine:
         self.changed = ChangedItems(self.keyspace)
         self.restored = asyncio.Event()
         self.watches = Watches()
+        self.is_discarded = False
+
+    def discard(self) -> None:
+        """Free the data. See `EmbeddedEngine.discard`."""
+        self.is_discarded = True
+        self.keyspace = Keyspace()
+        self.changed = ChangedItems(self.keyspace)
 
     def apply(self, item: RaftItem) -> bytes:
         """See `StateMachine.apply`."""
@@ -230,6 +237,8 @@ class EmbeddedEngine:
     @property
     def keyspace(self) -> Keyspace:
         """The state that this member has applied. Callers must not modify it while the member runs."""
+        if self._machine.is_discarded:  # the empty keyspace would report that every key is missing
+            raise BrokenError("this node has reopened its replica of the store: try again")
         return self._machine.keyspace
 
     @property
@@ -257,6 +266,14 @@ class EmbeddedEngine:
         """Stop the member; callers that wait for events get a `BrokenError`."""
         await self.node.stop()
         self.watches.stop()
+
+    def discard(self) -> None:
+        """Free the data of a member that has stopped. Later reads raise `BrokenError`.
+
+        Dropping the engine is not enough: peers hold its capabilities for a while, and its reference cycles
+        last until a full garbage collection, which can be hours away.
+        """
+        self._machine.discard()
 
     async def snapshot_bytes(self) -> bytes:
         """Return a snapshot of the applied state, as the initial data of a new store."""

@@ -139,6 +139,13 @@ class LocalReplica:
         if engine is not None:
             await engine.stop()
 
+    async def _close_and_discard(self) -> None:
+        """Close the replica and free its data. Otherwise each reopening would add a copy of the store."""
+        engine = self.engine
+        await self.close()
+        if engine is not None:
+            engine.discard()
+
     # --- state
     @property
     def is_enabled(self) -> bool:
@@ -258,7 +265,7 @@ class LocalReplica:
         async with self._opening():
             if self.failure and asyncio.get_running_loop().time() - self._opened_at >= REOPEN_AFTER_SECONDS:
                 log.warning("%s", self.failure)
-                await self.close()
+                await self._close_and_discard()
             if self.failure:
                 raise BrokenError(self.failure)
             if self.engine is None:

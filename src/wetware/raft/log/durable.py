@@ -145,12 +145,13 @@ class DurableLog:
         return cls(fs, lock, config, found)
 
     def close(self) -> None:
-        """Write the commit index if it was not written yet; release the files and the lock."""
+        """Write the commit index if it was not written yet; release the files, the lock and the cache."""
         if not self._closed:
             if self._hard_state != self._stored_hard_state:
                 with contextlib.suppress(DiskError, LogLockedError):  # losing the commit index is safe
                     self.flush(WriteBatch(self._hard_state, [hard_state_record(self._hard_state)]))
             self._closed = True
+            self._index.clear_cache()  # a stopped member can stay referenced long after its successor began
             self._segments.close()
             self._lock.release()
 

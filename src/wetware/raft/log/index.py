@@ -116,6 +116,11 @@ class EntryIndex:
     def _uncache(self, index: int) -> None:
         self._cached -= len(self._cache.pop(index).data) + ENTRY_OVERHEAD_BYTES
 
+    def clear_cache(self) -> None:
+        """Free the cached entries. The index still has their locations."""
+        self._cache.clear()
+        self._cached = 0
+
     def truncate(self, index: int) -> None:
         """Forget the entries at `index` and above."""
         for gone in range(max(index, self.last + 1 - len(self._cache)), self.last + 1):
