@@ -1,5 +1,9 @@
 """The timers of a durable function whose turn runs late, or is repeated."""
 
+import contextlib
+import time
+from types import SimpleNamespace
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from interrupted_functions import function_node
@@ -8,6 +12,9 @@ from waiting import until
 
 import wetware
 from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES, NEXT_REPLY_TIME
+from wetware.errors import LocalError
+from wetware.work import answers as stored_answers
+from wetware.work.function_questions import FunctionQuestions
 from wetware.work.node import function_step
 
 pytestmark = PYTHON_GUESTS
@@ -179,3 +186,99 @@ async def test_delays_of_retrying_do_not_use_up_the_time_for_cleanup(rig, monkey
     await rig.reached(lambda: rig.app.calls)
     # The deadline keeps moving, although no call is in progress.
     await rig.reached(lambda: len({each for each in deadlines if each < float("inf")}) > 6)
+
+
+WAITS = """
+import asyncio, threading
+
+async def in_group():
+    async with asyncio.timeout(3600), asyncio.TaskGroup() as group:
+        group.create_task(ask("ada", "why?"))
+
+async def remind():
+    reply = asyncio.ensure_future(expect())
+    await asyncio.wait([reply], timeout=3600)
+    return await reply
+
+async def shielded():
+    reply = expect()
+    try:
+        await asyncio.wait_for(asyncio.shield(reply), 3600)
+    except TimeoutError:
+        return await reply
+
+async def f():
+    {first}
+    try:
+        return await {wait}
+    except TimeoutError:
+        return "timed out"
+"""
+STAY = "threading.Thread(target=threading.Event().wait, daemon=True).start()"
+
+
+async def answer_after(seconds, rig, monkeypatch):
+    """Answer the function's first wait as if that much time had passed without a turn."""
+    await until(lambda: rig.functions.state("f"), lambda state: state.asks)
+    later = SimpleNamespace(
+        time=lambda: time.time() + seconds, time_ns=lambda: time.time_ns() + int(seconds * 1e9)
+    )
+    monkeypatch.setattr(stored_answers, "time", later)
+    ahead = f"__import__('wetware.guest.functions').guest.functions.set_clock_ahead({seconds})\n"
+    monkeypatch.setattr(function_step, "RESUME_SNIPPET", ahead + function_step.RESUME_SNIPPET)
+    questions = FunctionQuestions(lambda: rig.records)
+    if listed := await questions.list():
+        return await questions.answer(listed[0].id, True)
+    with contextlib.suppress(LocalError):
+        await rig.functions.answer("f/1", True)
+        return True
+    return False
+
+
+@pytest.mark.parametrize(
+    ("first", "wait"),
+    [
+        ("pass", "approve('ada', 'pay?', timeout='1h')"),
+        ("pass", "asyncio.wait_for(approve('ada', 'pay?', timeout='3h'), 3600)"),
+        ("pass", "asyncio.wait_for(expect(), 3600)"),
+        ("pass", "asyncio.wait_for(asyncio.gather(expect(), expect()), 3600)"),
+        ("pass", "in_group()"),
+        (STAY, "asyncio.wait_for(expect(), 3600)"),
+    ],
+)
+@pytest.mark.slow
+async def test_answer_after_the_timeout_is_refused_although_no_turn_has_run(rig, monkeypatch, first, wait):
+    await rig.start(WAITS.format(first=first, wait=wait))
+    assert not await answer_after(7200, rig, monkeypatch)
+    assert not await rig.stored("answer/")
+
+
+@pytest.mark.slow
+async def test_answer_after_the_execution_timeout_is_refused(rig, monkeypatch):
+    await rig.start(WAITS.format(first="pass", wait="expect()"), execution_timeout=3600)
+    assert not await answer_after(7200, rig, monkeypatch)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "wait"),
+    [(1800, "asyncio.wait_for(expect(), 3600)"), (7200, "remind()"), (7200, "shielded()")],
+)
+@pytest.mark.slow
+async def test_answer_is_used_if_no_timeout_has_ended_its_wait(rig, monkeypatch, seconds, wait):
+    await rig.start(WAITS.format(first="pass", wait=wait))
+    assert await answer_after(seconds, rig, monkeypatch)
+    assert await rig.value() is True
+
+
+@pytest.mark.slow
+async def test_answer_that_the_function_has_given_up_in_another_way_is_reported(rig, monkeypatch):
+    await rig.start("""
+async def f():
+    import asyncio
+    reply = asyncio.ensure_future(expect())
+    await asyncio.wait([reply], timeout=3600)
+    reply.cancel()
+    await asyncio.sleep(0.01)
+""")
+    assert await answer_after(7200, rig, monkeypatch)
+    assert "the accepted answer #1 was not used" in (await rig.functions.wait("f")).stderr

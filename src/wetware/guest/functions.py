@@ -44,6 +44,7 @@ from wetware.base.guest_protocol.function_protocol import (
     IS_BACKING_OFF,
     KEEPS_RETRY_KEYS,
     NEXT_REPLY_TIME,
+    WAIT_DEADLINES,
 )
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.envelope import Packed, opened
@@ -61,6 +62,7 @@ from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
 from wetware.guest.session import uses_host
+from wetware.guest.wait_deadlines import cancellation_times
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
@@ -218,6 +220,11 @@ class _DurableFunctionState:
         wait = self._waits.get(number)
         if wait is not None and not wait.answer.done():
             wait.answer.set_result(answer)
+        else:
+            sys.stderr.write(
+                f"warning: the accepted answer #{number} was not used, since the function had cancelled its "
+                "wait: limit a wait with `asyncio.timeout`, which makes a late answer fail for its sender\n"
+            )
 
     def _has_new_waits(self) -> bool:
         return any(int(number) > self._reported_count for number in self._waits)
@@ -278,6 +285,7 @@ class _DurableFunctionState:
         is_checkpoint = rests and bool(self._checkpoints)
         # To a node of 0.4.0, a checkpoint is a timer that has expired.
         due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
+        deadlines = self._wait_deadlines()
         if rests:
             self._missed.park_timers()
         self._reported_count = self._count
@@ -287,6 +295,7 @@ class _DurableFunctionState:
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in waits.items()},
             "approvals": [number for number, wait in waits.items() if wait.approval],
+            WAIT_DEADLINES: deadlines,
             IS_BACKING_OFF: bool(DELAYED_CALLS),
             "rests": rests,
             "checkpoint": is_checkpoint,
@@ -294,6 +303,18 @@ class _DurableFunctionState:
             "lines": _source_lines_of_waiting_tasks(
                 asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}
             ),
+        }
+
+    def _wait_deadlines(self) -> dict[str, float]:
+        """Return when a timeout ends each wait that has one, in seconds since the epoch."""
+        if not self._waits:
+            return {}
+        times = cancellation_times([*self._loop._scheduled, *self._missed.timers])  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
+        to_epoch = self._ended_at - self._loop_ended_at
+        return {
+            number: times[wait.answer] + to_epoch
+            for number, wait in self._waits.items()
+            if times.get(wait.answer, math.inf) < math.inf
         }
 
     def _on_function_done(self, _done: object = None) -> None:
@@ -617,8 +638,10 @@ async def _approve(
     seconds = None if timeout is None else _to_seconds(timeout)
     _, answer = _mine().wait(str(who), str(question), approval=True)
     try:
-        await asyncio.wait([answer], timeout=seconds)
-        if not answer.done():
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await answer
+        if answer.cancelled():
             return Approval(approved=False, reason="no answer before the timeout", timed_out=True)
         return _approval_from_answer(answer.result())
     finally:

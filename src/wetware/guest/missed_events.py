@@ -71,6 +71,11 @@ class MissedEvents:
         """Whether an event is held back although its time has come."""
         return bool(self._events) and self._events[0].at <= time.time()
 
+    @property
+    def timers(self) -> list[asyncio.TimerHandle]:
+        """The timers that are held back."""
+        return [what for _, what in self._events if not isinstance(what, str)]
+
     def park_timers(self) -> None:
         """Take the timers out of the loop, which would run them before the next snippet has its answers."""
         timers: list[asyncio.TimerHandle] = self._loop._scheduled  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it

@@ -17,15 +17,17 @@ from wetware.work.core.functions import (
     ANSWER_TIME_PREFIX,
     ANSWERER_PREFIX,
     CANCEL_PREFIX,
+    DEADLINES_KEY,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
     REPLY_PREFIX,
     Answerer,
     AwaitedAnswer,
     Function,
+    WaitDeadlines,
     parse_wait_number,
 )
-from wetware.work.core.records import RecordKey
+from wetware.work.core.records import RecordKey, ignoring_damage
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.kv.core.transaction import Transaction
 
-__all__ = ["delete_keys_with_prefix", "delete_messages", "store_answer", "with_answerers"]
+__all__ = ["delete_keys_with_prefix", "delete_messages", "read_deadlines", "store_answer", "with_answerers"]
 
 MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
@@ -44,7 +46,7 @@ async def store_answer(
 ) -> bool:
     """Store an answer for a waiting durable function.
 
-    Return False if the wait has ended, the wait is already answered, or the function does not exist.
+    Return False if the wait has ended or timed out, it is already answered, or the function does not exist.
 
     Args:
         store: the store prefix of the account's functions.
@@ -72,9 +74,13 @@ async def store_answer(
             return False  # a repeated step has replaced the question since it was listed
         if wait is not None and wait[0] and not as_person:
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
+        deadlines = None if wait is None else await read_deadlines(store, name, function)
+        now = time.time_ns()  # the function compares the same time with its timers
+        if deadlines is not None and deadlines.is_too_late(function, number, now / 1e9):
+            return False
         absent = {key: 0} if as_person else {key: 0, early: 0}
         put = {early if wait is None else key: content}
-        put[f"{early.removesuffix(number)}{ANSWER_TIME_PREFIX}{number}"] = time.time_ns().to_bytes(8)
+        put[f"{early.removesuffix(number)}{ANSWER_TIME_PREFIX}{number}"] = now.to_bytes(8)
         if as_person:
             answerer = Answerer(person, function.answer_digest(number, content))
             put[f"{ANSWERER_PREFIX}{name}/{number}"] = answerer.content()
@@ -84,6 +90,15 @@ async def store_answer(
         if any(item.key in absent for item in outcome.found):
             return False
     return False
+
+
+async def read_deadlines(store: Store, name: str, function: Function) -> WaitDeadlines:
+    """Return the deadlines of a function's waits. `store` is the prefix of the account's functions."""
+    found = await store.get(f"{EARLY_ANSWER_PREFIX}{name}/{function.instance_id}/{DEADLINES_KEY}")
+    if found is not None:
+        with ignoring_damage():
+            return WaitDeadlines.read(found.value)
+    return WaitDeadlines()
 
 
 def with_answerers(root: str, wanted: Transaction) -> Transaction:

@@ -6,6 +6,7 @@ That package decides who may answer.
 from __future__ import annotations
 
 import asyncio
+import time
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.typed_values.envelope import Packed
@@ -14,7 +15,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
-from wetware.work.answers import store_answer
+from wetware.work.answers import read_deadlines, store_answer
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     FUNCTION_PREFIX,
@@ -147,9 +148,14 @@ class FunctionQuestions:
                     functions_prefix(account), FUNCTION_PREFIX, item.key.removeprefix(FUNCTION_PREFIX)
                 )
                 try:
-                    waits = awaited_answers(place, Function.read(item.value))
+                    function = Function.read(item.value)
+                    waits = awaited_answers(place, function)
                 except LocalError:  # it is damaged, or from a later version
                     continue
+                waits = [wait for wait in waits if wait.to and f"{place.key}/{wait.number}" not in answered]
+                if not waits:
+                    continue
+                deadlines = await read_deadlines(own, place.key, function)
                 for wait in waits:
-                    if wait.to and f"{place.key}/{wait.number}" not in answered:
+                    if not deadlines.is_too_late(function, wait.number, time.time()):
                         yield own, wait

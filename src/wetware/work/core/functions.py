@@ -25,6 +25,8 @@ A step is one period of execution, which lasts until the function is suspended o
     work/ACCOUNT/functions/failed/KEY       the last `function` record of a failed function, for `retry`
     work/ACCOUNT/functions/early/KEY/ID/at-N
                                             when the answer to wait N was given
+    work/ACCOUNT/functions/early/KEY/ID/deadlines
+                                            when timeouts end its waits; written only with `function`
     work/ACCOUNT/functions/early/KEY/ID/delivered
                                             the answers that start ID had received when it continued as new
     work/ACCOUNT/functions/reply/KEY/ID/CALL
@@ -36,7 +38,8 @@ Invariants:
    waits, and deletes the consumed answers, in one transaction. So a step either commits entirely or is
    repeated from the previous state, with the replies in its journal.
 2. An answer is written only if the function exists and this wait has no answer yet. It is deleted only
-   together with the state that consumed it, so it is delivered exactly once.
+   together with the state that consumed it, so it is delivered exactly once. It is refused after the
+   wait's deadline, even if no turn has run since then.
 3. A function is due when its timer expires, one of its waits has an answer, or it is cancelled.
 4. An account has at most `MAX_FUNCTIONS` functions. Results are retained for `RESULT_RETENTION_SECONDS`.
 5. An early answer is never delivered to a question for a person: a program could approve its own request.
@@ -65,7 +68,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import Any, Final, Self
 
-from wetware.base.guest_protocol.function_protocol import IS_BACKING_OFF
+from wetware.base.guest_protocol.function_protocol import IS_BACKING_OFF, WAIT_DEADLINES
 from wetware.base.values import plain_data
 from wetware.base.versions import Version
 from wetware.errors import LocalError
@@ -98,7 +101,7 @@ __all__ += [
 __all__ += ["AwaitedAnswer", "Function", "FunctionDefinition", "FunctionOutcome", "PendingWaitsReport"]
 __all__ += ["State", "awaited_answers", "functions_prefix", "idempotency_key_of", "parse_wait_number"]
 __all__ += ["ANSWER_TIME_PREFIX", "EXECUTION_TIMEOUT", "FAILED_PREFIX", "HISTORY_PREFIX", "KEPT_KINDS"]
-__all__ += ["DELIVERED_ANSWERS_KEY", "REPLY_PREFIX", "VOLUMES_PREFIX"]
+__all__ += ["DEADLINES_KEY", "DELIVERED_ANSWERS_KEY", "REPLY_PREFIX", "VOLUMES_PREFIX", "WaitDeadlines"]
 __all__ += ["ORIGIN_PREFIX", "REGISTERED_ORIGIN_PREFIX", "is_execution_timeout"]
 
 FUNCTIONS_QUEUE: Final = "functions"
@@ -123,6 +126,7 @@ FAILED_PREFIX: Final = "failed/"
 ANSWER_TIME_PREFIX: Final = "at-"
 VOLUMES_PREFIX: Final = "volumes/"
 REPLY_PREFIX: Final = "reply/"
+DEADLINES_KEY: Final = "deadlines"
 DELIVERED_ANSWERS_KEY: Final = "delivered"
 KEPT_KINDS: Final = (
     VOLUMES_PREFIX,
@@ -140,6 +144,8 @@ BUILT_IN_NAMES: Final = ("approve", "ask", "checkpoint", "continue_as_new", "exp
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
+ANSWER_DELIVERY_SECONDS: Final = 1.5
+"""How long an answer takes to reach a running function, which gets answers only between its reports."""
 MAX_CLEANUP_WAIT_SECONDS: Final = 600.0
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
@@ -171,6 +177,7 @@ class PendingWaitsReport:
         warnings: see `Function`. The node adds them.
         is_checkpoint: True if it has asked to be saved, and to continue at once.
         is_backing_off: True if a call of `retrying` is waiting for its next attempt.
+        deadlines: see `WaitDeadlines`.
     """
 
     asks: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -182,11 +189,13 @@ class PendingWaitsReport:
     warnings: Sequence[str] = ()
     is_checkpoint: bool = False
     is_backing_off: bool = False
+    deadlines: Mapping[str, float] = field(default_factory=dict)
 
     @classmethod
     def parse(cls, sent: Any) -> PendingWaitsReport:
         """Validate a report, which comes from untrusted code. Raises `LocalError`."""
         try:
+            deadlines = sent.get(WAIT_DEADLINES, {})
             report = cls(
                 {str(number): (str(to), str(what)) for number, (to, what) in sent["asks"].items()},
                 list(map(str, sent.get("approvals", ()))),
@@ -196,6 +205,12 @@ class PendingWaitsReport:
                 bool(sent["rests"]),
                 is_checkpoint=bool(sent.get("checkpoint")),
                 is_backing_off=sent.get(IS_BACKING_OFF) is True,
+                # Rounded down, or each report of a running function would differ, and be stored.
+                deadlines={
+                    str(number): round(float(deadlines[number]) - 0.05, 1)
+                    for number in sent["asks"]
+                    if number in deadlines
+                },
             )
         except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
             report = None
@@ -454,6 +469,23 @@ class Function(Task):
                     "a stored job, service or function record is damaged: it has an invalid question"
                 )
         return function
+
+
+@dataclass(frozen=True, slots=True)
+class WaitDeadlines(Record):
+    """When timeouts end a function's waits. Older nodes would reject this as a field of `Function`.
+
+    Attributes:
+        at: the deadline of each wait that has one, by its number, in seconds since the epoch.
+    """
+
+    at: Mapping[str, Any] = field(default_factory=dict)
+
+    def is_too_late(self, function: Function, number: str, now: float) -> bool:
+        """Return whether a wait would time out before an answer that is given now reaches it."""
+        deadline = self.at.get(number)
+        delay = ANSWER_DELIVERY_SECONDS if function.holder else 0.0
+        return function.has_expired(now) or (isinstance(deadline, int | float) and deadline <= now + delay)
 
 
 @dataclass(frozen=True, slots=True)
