@@ -287,6 +287,48 @@ def test_update_with_a_fixed_port_takes_a_free_node_or_is_rolled_back(monkeypatc
         virtual_time.run(scenario(seed))
 
 
+def test_replicas_that_share_the_first_node_move_only_when_it_is_lost(monkeypatch):
+    async def scenario():
+        nodes, service = start_cluster(random.Random(0), [], monkeypatch, 3, trouble=0.0)
+        await asyncio.sleep(1)
+        for node in nodes[1:]:
+            await node.die()
+        await service.run(b"first", replicas=3)
+        await service.ready()
+        for node in nodes[1:]:
+            node.start()
+        await asyncio.sleep(60)
+        assert [len(node.processes) for node in nodes] == [3, 0, 0]
+        await nodes[0].die()
+        await asyncio.sleep(RECOVERY_SECONDS)
+        assert sorted(len(node.processes) for node in nodes[1:]) == [1, 2]
+        for node in nodes[1:]:
+            await node.die()
+
+    virtual_time.run(scenario())
+
+
+def test_update_without_a_node_is_rolled_back_while_a_replica_drains(monkeypatch):
+    monkeypatch.setattr(Process, "site", BusySite())
+
+    async def scenario():
+        nodes, service = start_cluster(random.Random(0), [], monkeypatch, 2, trouble=0.0)
+        options = {"serve": "0.0.0.0:0", "drain": 300}
+        try:
+            await service.run(b"first", replicas=2, **options)
+            await asyncio.sleep(30)
+            await service.scale(1)
+            await asyncio.sleep(1)
+            await service.update(b"second", where=["gpu=yes"], **options)
+            await asyncio.sleep(60)
+            assert "no node can run it" in str(await service.state())
+        finally:
+            for node in nodes:
+                await node.die()
+
+    virtual_time.run(scenario())
+
+
 def test_replica_does_not_wait_for_a_removed_replica_whose_node_has_died(monkeypatch):
     async def scenario():
         async with busy_singleton(monkeypatch, NODES) as (service, nodes, _):

@@ -60,7 +60,7 @@ from wetware.work.node.actor_replicas import ActorReplicas, StartedReplica, wait
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import probe_capacity, read_single_file_blob, resolve_spec
 from wetware.work.node.replica_health import ReplicaHealth
-from wetware.work.node.rollout import KnownService, Rollout
+from wetware.work.node.rollout import KnownService, Rollout, fixed_address
 from wetware.work.node.run_record import RunRecord
 from wetware.work.node.running_replica import RunningReplica
 from wetware.work.node.task_runner import TaskRunner
@@ -91,13 +91,6 @@ MAX_OUTPUT_BYTES: Final = 4000
 
 
 _log: Final = logging.getLogger("wetware.jobs")
-
-
-def _fixed_address(version: Version) -> str:
-    """Return the address on which a version listens; "" if it has none, or takes any free port."""
-    serve = version.spec.get("serve")
-    address = str(serve.get("address", "")) if isinstance(serve, dict) else ""
-    return "" if address.endswith(":0") else address
 
 
 class ReplicaRunner(TaskRunner[Replica]):
@@ -218,14 +211,14 @@ class ReplicaRunner(TaskRunner[Replica]):
     def _port_refusal(self, queue: str, version: Version) -> str:
         """Return why an update cannot start a replica beside this node's own, or "" if it can."""
         known = self._services[queue]
-        address = _fixed_address(version)
+        address = fixed_address(version)
         if not (address and version.max_surge and known.service is not None and known.service.before):
             return ""
         for place, _ in self._run_records:
             if place.queue == queue:
                 copy, _ = known.copies.get(place.key_as_int, (None, 0))
                 running = known.versions.get(known.service.before if copy is None else copy.version)
-                if running is not None and _fixed_address(running) == address:
+                if running is not None and fixed_address(running) == address:
                     return f"another replica listens on {address}: add a node, or set max_surge to 0"
         return ""
 

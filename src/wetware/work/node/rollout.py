@@ -36,13 +36,20 @@ if TYPE_CHECKING:
 
     from wetware.work.node.worker import Worker
 
-__all__ = ["KnownService", "Rollout"]
+__all__ = ["KnownService", "Rollout", "fixed_address"]
 
 PLACEMENT_TIMEOUT_SECONDS: Final = 15.0
 """How long an update waits for a node that can run its next replica."""
 POLL_INTERVAL_SECONDS: Final = 1.0
 
 _log: Final = logging.getLogger("wetware.jobs")
+
+
+def fixed_address(version: Version) -> str:
+    """Return the address on which a version listens; "" if it has none, or takes any free port."""
+    serve = version.spec.get("serve")
+    address = str(serve.get("address", "")) if isinstance(serve, dict) else ""
+    return "" if address.endswith(":0") else address
 
 
 @dataclass(slots=True)
@@ -162,8 +169,8 @@ class Rollout:
                 await self._worker.write_records(
                     expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()}
                 )
-        elif known.stopping:  # its node may accept the replica once the port is free
-            self._unplaced_since.clear()
+        elif known.stopping and wanted.max_surge and fixed_address(wanted):
+            self._unplaced_since.clear()  # that replica's node may accept this one once the port is free
         elif service.before:
             now = asyncio.get_running_loop().time()
             if (
