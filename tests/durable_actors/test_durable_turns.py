@@ -15,7 +15,7 @@ from waiting import until
 import wetware
 from wetware.durable_actors.core import turn_queue
 from wetware.durable_actors.node import process_pool
-from wetware.errors import LimitError, LocalError, RemoteError
+from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.guest import granted, keyed
 from wetware.kv.core import keyspace
 
@@ -496,6 +496,24 @@ class Unimportable:
     def add(self): ...
 
 
+class Unconstructible:
+    def __init__(self):
+        self.balance = {}["opening"]
+
+    def add(self): ...
+
+
+class Numbered:
+    def __init__(self):
+        try:
+            self.number = int(keyed.key())
+        except Exception as error:
+            raise ValueError("not a number") from error
+
+    def get(self):
+        return self.number
+
+
 @pytest.mark.parametrize(
     ("kind", "options", "text"),
     [
@@ -516,11 +534,27 @@ async def test_register_refuses_what_would_be_lost_or_ignored(node, kind, option
         await node.actors.register(kind, **options)
 
 
-async def test_class_that_cannot_start_leaves_the_registered_one_running(node):
+@pytest.mark.parametrize("kind", [Unimportable, Unconstructible])
+async def test_class_that_cannot_start_leaves_the_registered_one_running(node, kind):
     accounts = await node.actors.register(Account)
     with pytest.raises(RemoteError, match="has ended while it started"):
-        await node.actors.register(Unimportable, name="Account")
+        await node.actors.register(kind, name="Account")
     assert await accounts["a"].deposit(1) == 101
+
+
+@pytest.mark.slow
+async def test_update_whose_constructor_raises_is_rolled_back_with_that_error(cluster):
+    accounts = await cluster.client.actors.register(Account)
+    with pytest.raises(WetwareError, match="KeyError: 'opening'"):
+        await cluster.client.actors.register(Unconstructible, name="Account")
+    assert await accounts["a"].deposit(1) == 101
+
+
+async def test_constructor_that_needs_its_key_fails_only_the_calls_of_other_keys(node):
+    numbers = await node.actors.register(Numbered)
+    assert await numbers["7"].get() == 7
+    with pytest.raises(ValueError, match="not a number"):
+        await numbers["seven"].get()
 
 
 @pytest.mark.parametrize("key", [7, "", "a\n", "é" * 129, None])

@@ -13,11 +13,12 @@ Tests: `tests/durable_actors/test_durable_turns.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import importlib
 import reprlib
 import sys
 import threading
-from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, cast
 
 from wetware.base.guest_protocol.turns import MAX_STATE_BYTES, OWN_CLASS_GRANT, SHOW_METHOD
 from wetware.base.steps import finish
@@ -58,6 +59,21 @@ class _Call(NamedTuple):
     is_detailed: bool
 
 
+class _NeedsKey(BaseException):
+    """Ends the trial of a constructor. Its `except Exception` must not turn this into a failure."""
+
+
+class _Trial(Effects):
+    """Stands for a turn while the constructor is tried."""
+
+    def __init__(self) -> None:
+        super().__init__("", "__init__", 0, is_read_only=False)
+        del self.key
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise _NeedsKey if name == "key" else AttributeError(name)
+
+
 class _TurnServer(Turns_Server):
     """Runs the turns of one class, one at a time."""
 
@@ -69,6 +85,19 @@ class _TurnServer(Turns_Server):
         OWN_CLASSES.update(self._format.unique_classes())
         self._methods = [name for name in offered_methods(kind, None) if not name.startswith("_")]
         self._has_warned_of_size = False
+
+    async def try_constructor(self) -> None:
+        """Raise the error of a constructor that fails before it reads its key, and so fails every call."""
+        trial, earlier_tasks = _Trial(), asyncio.all_tasks()
+        token = TURN.set(trial)
+        try:
+            with contextlib.suppress(_NeedsKey):
+                self._kind()
+        finally:
+            TURN.reset(token)
+            trial.has_ended = True
+            await _cancel_tasks(earlier_tasks, trial.method)
+            _cancel_timers(trial, self._modules)
 
     async def run(
         self,
@@ -240,6 +269,7 @@ def _warn(text: str) -> None:
 
 
 async def _serve(server: _TurnServer) -> None:
+    await server.try_constructor()  # a process that ends before it serves rolls an update back
     async with connect() as host:
         await host.provide(server)
         await asyncio.Event().wait()
