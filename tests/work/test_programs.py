@@ -86,6 +86,19 @@ async def test_source_runs_without_an_unavailable_or_forbidden_package(package, 
     assert "gets none of the packages" in caplog.text
 
 
+@pytest.mark.slow
+async def test_wrong_name_in_imports_warns_the_caller_and_isolated_work_still_runs(tmp_path, caplog):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        client = (await cluster.login("ada")).client
+        jobs, source = await client.jobs("queue"), "def one(): return 1"
+        for give in (jobs.use, client.functions.register, client.functions.start):
+            for name in ("json", "jsno"):
+                caplog.clear()
+                given = await give(source, imports=[name], isolation="process")
+                assert (f"has a wrong name: {name}" in caplog.text) == (name == "jsno"), caplog.text
+        assert (await client.functions.wait(given)).value == 1
+
+
 async def first_output(service, program):
     await service.run(program, args=["ada"])
     while not any(said := [each.said for each in (await service.state()).copies]):  # noqa: ASYNC110 - no event

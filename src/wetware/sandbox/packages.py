@@ -58,6 +58,7 @@ __all__ = [
     "build_program",
     "bundle_with_packages",
     "cached_program_path",
+    "check_modules_in",
     "compile_modules",
     "files_of_packages",
     "get_or_build_program",
@@ -164,7 +165,7 @@ def _bundle(own: tuple[tuple[str, bytes], ...], packages: Path | None, modules: 
     files = {} if packages is None else dict(unbundle(packages.read_bytes()))
     files.update(own)
     if modules:
-        _check_modules_in(files, modules)
+        check_modules_in(files, modules)
         files |= {IMPORTS_FILE: modules, ANY_NAME_FILE: b"1"}
     return zip_archive(files)
 
@@ -172,10 +173,10 @@ def _bundle(own: tuple[tuple[str, bytes], ...], packages: Path | None, modules: 
 @lru_cache(_MAX_CACHED_PATHS)
 def _check_modules_exist(program: Path, modules: bytes) -> None:
     with zipfile.ZipFile(program) as archive:
-        _check_modules_in(archive.namelist(), modules)
+        check_modules_in(archive.namelist(), modules)
 
 
-def _check_modules_in(paths: Iterable[str], modules: bytes) -> None:
+def check_modules_in(paths: Iterable[str], modules: bytes) -> None:
     """Refuse `imports` that a program lacks, as shared mode does. For an isolated run, a node only logs."""
     known = {path.partition("/")[0].partition(".")[0] for path in paths}
     known |= sys.stdlib_module_names | _FURTHER_GUEST_MODULES

@@ -27,7 +27,7 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import needs_newer_node
 from wetware.work.placement import stored_conditions
-from wetware.work.programs import check_packages_and_imports
+from wetware.work.programs import check_packages_and_imports, warn_about_imports
 from wetware.work.stored_spec import SourceWorkSpec, stored_spec
 
 if TYPE_CHECKING:
@@ -85,6 +85,8 @@ def build_definition(
         filename = filename or function.__code__.co_filename
         # `source_of` puts one line before an indented function.
         offset = function.__code__.co_firstlineno - 1 - source.startswith("if ")
+    if "///" not in source:  # a header may add packages
+        warn_about_imports(stored)
     # The capabilities come last, so that the same start has the same bytes in all versions.
     if objects := stored.pop("capabilities", None):
         stored["capabilities"] = objects

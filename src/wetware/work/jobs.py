@@ -89,7 +89,12 @@ from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.ownership import Part, owner_key
 from wetware.work.pausable_queue import PausableQueue, is_paused
 from wetware.work.placement import stored_conditions
-from wetware.work.programs import check_packages_and_imports, packages_with_header, uses_wasi_http
+from wetware.work.programs import (
+    check_packages_and_imports,
+    packages_with_header,
+    uses_wasi_http,
+    warn_about_imports,
+)
 from wetware.work.results import pack
 from wetware.work.stored_spec import stored_spec
 from wetware.work.stored_values import stored_values
@@ -213,6 +218,7 @@ class Jobs(PausableQueue, JobOutputs):
         header = source if fetch_packages and isinstance(source, str) else ""
         if packages := await packages_with_header(header, stored.get("packages") or (), self._access):
             stored["packages"] = packages
+        warn_about_imports(stored)
         use = QueueConfig(
             source,
             suffix,

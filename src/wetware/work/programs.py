@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.text import strip_bom
-from wetware.errors import BrokenError, LimitError, LocalError
+from wetware.errors import BrokenError, LimitError, LocalError, NotRunnableError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -21,6 +21,7 @@ __all__ = [
     "packages_with_header",
     "read_program",
     "uses_wasi_http",
+    "warn_about_imports",
     "warn_about_packages",
 ]
 
@@ -85,6 +86,21 @@ async def packages_with_header(source: str, given: Sequence[str], access: Access
         warn_about_packages("the program", error)
         return None
     return packages
+
+
+def warn_about_imports(stored: Mapping[str, Sequence[str]]) -> None:
+    """Report a wrong name in `imports`. This is not an error: isolated work runs without that module.
+
+    With `packages`, only the node that fetches them knows their modules.
+    """
+    if stored.get("imports") and not stored.get("packages"):
+        from wetware.sandbox.packages import check_modules_in
+        from wetware.wasm.python.preloading import encode_imports_file
+
+        try:
+            check_modules_in((), encode_imports_file(stored["imports"]))
+        except NotRunnableError as error:
+            _log.warning("the option `imports` has a wrong name: %s", error)
 
 
 def warn_about_packages(what: str, reason: object) -> None:
