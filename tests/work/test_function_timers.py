@@ -282,3 +282,19 @@ async def f():
 """)
     assert await answer_after(7200, rig, monkeypatch)
     assert "the accepted answer #1 was not used" in (await rig.functions.wait("f")).stderr
+
+
+@pytest.mark.slow
+async def test_answer_is_refused_for_a_wait_that_timed_out_before_any_report(rig):
+    await rig.start("""
+async def f():
+    import asyncio, contextlib
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(0):
+            await expect()
+    await sleep("1h")
+""")
+    await until(lambda: rig.stored("state/f"))
+    with pytest.raises(LocalError, match="has stopped waiting"):
+        await rig.functions.answer("f/1")
+    await rig.functions.answer("f/2")  # an early answer

@@ -43,6 +43,7 @@ from wetware.base.guest_protocol.function_protocol import (
     CHECKPOINT_OUTCOME,
     IS_BACKING_OFF,
     KEEPS_RETRY_KEYS,
+    LAST_WAIT,
     NEXT_REPLY_TIME,
     WAIT_DEADLINES,
 )
@@ -296,6 +297,7 @@ class _DurableFunctionState:
             "asks": {number: [wait.to, wait.what] for number, wait in waits.items()},
             "approvals": [number for number, wait in waits.items() if wait.approval],
             WAIT_DEADLINES: deadlines,
+            LAST_WAIT: str(self._count),
             IS_BACKING_OFF: bool(DELAYED_CALLS),
             "rests": rests,
             "checkpoint": is_checkpoint,

@@ -68,7 +68,7 @@ from dataclasses import dataclass, field, replace
 from hashlib import blake2b
 from typing import Any, Final, Self
 
-from wetware.base.guest_protocol.function_protocol import IS_BACKING_OFF, WAIT_DEADLINES
+from wetware.base.guest_protocol.function_protocol import IS_BACKING_OFF, LAST_WAIT, WAIT_DEADLINES
 from wetware.base.values import plain_data
 from wetware.base.versions import Version
 from wetware.errors import LocalError
@@ -178,6 +178,7 @@ class PendingWaitsReport:
         is_checkpoint: True if it has asked to be saved, and to continue at once.
         is_backing_off: True if a call of `retrying` is waiting for its next attempt.
         deadlines: see `WaitDeadlines`.
+        last_wait: the number of its latest wait, open or not; 0 if that is unknown.
     """
 
     asks: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -190,6 +191,7 @@ class PendingWaitsReport:
     is_checkpoint: bool = False
     is_backing_off: bool = False
     deadlines: Mapping[str, float] = field(default_factory=dict)
+    last_wait: int = 0
 
     @classmethod
     def parse(cls, sent: Any) -> PendingWaitsReport:
@@ -205,6 +207,7 @@ class PendingWaitsReport:
                 bool(sent["rests"]),
                 is_checkpoint=bool(sent.get("checkpoint")),
                 is_backing_off=sent.get(IS_BACKING_OFF) is True,
+                last_wait=parse_wait_number(str(sent.get(LAST_WAIT))),
                 # Rounded down, or each report of a running function would differ, and be stored.
                 deadlines={
                     str(number): round(float(deadlines[number]) - 0.05, 1)
