@@ -13,7 +13,9 @@ from waiting import until
 import wetware
 from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES, NEXT_REPLY_TIME
 from wetware.errors import LocalError
+from wetware.guest.wait_deadlines import seconds_until_last_poll
 from wetware.work import answers as stored_answers
+from wetware.work.core.functions import ANSWER_DELIVERY_SECONDS
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.node import function_step
 
@@ -215,6 +217,12 @@ async def f():
         return "timed out"
 """
 STAY = "threading.Thread(target=threading.Event().wait, daemon=True).start()"
+
+
+def test_running_function_polls_once_between_the_last_accepted_answer_and_the_timeout():
+    poll = 90 + seconds_until_last_poll([200.0, 100.0], now=90)
+    assert 100 - ANSWER_DELIVERY_SECONDS < poll < 100
+    assert seconds_until_last_poll([200.0, 100.0], now=poll + 0.01) > 99
 
 
 async def answer_after(seconds, rig, monkeypatch):

@@ -63,7 +63,7 @@ from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
 from wetware.guest.session import uses_host
-from wetware.guest.wait_deadlines import cancellation_times
+from wetware.guest.wait_deadlines import cancellation_times, seconds_until_last_poll
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
@@ -129,6 +129,7 @@ class _DurableFunctionState:
         self.keeps_retry_keys = True  # whether the current node does
         self._loop = loop
         self._waits: dict[str, _ExternalWait] = {}
+        self._deadlines: dict[str, float] = {}  # of the waits in the last report
         self._count = 0
         self._reported_count = 0
         self._missed = MissedEvents(loop, self._deliver, self._has_new_waits)
@@ -199,6 +200,7 @@ class _DurableFunctionState:
         )
         if self._missed.is_overdue:
             report_interval = min(report_interval, OVERDUE_REPORT_SECONDS)
+        report_interval = min(report_interval, seconds_until_last_poll(self._deadlines.values(), time.time()))
         self.keeps_retry_keys = KEEPS_RETRY_KEYS in answers
         self._update_checkpoints(answers.get(CHECKPOINT_OUTCOME))
         self._turn_ended = loop.create_future()
@@ -286,7 +288,7 @@ class _DurableFunctionState:
         is_checkpoint = rests and bool(self._checkpoints)
         # To a node of 0.4.0, a checkpoint is a timer that has expired.
         due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
-        deadlines = self._wait_deadlines()
+        self._deadlines = self._wait_deadlines()
         if rests:
             self._missed.park_timers()
         self._reported_count = self._count
@@ -296,7 +298,7 @@ class _DurableFunctionState:
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in waits.items()},
             "approvals": [number for number, wait in waits.items() if wait.approval],
-            WAIT_DEADLINES: deadlines,
+            WAIT_DEADLINES: self._deadlines,
             LAST_WAIT: str(self._count),
             IS_BACKING_OFF: bool(DELAYED_CALLS),
             "rests": rests,

@@ -7,12 +7,22 @@ such as one behind `asyncio.shield`, has no deadline. Tests: `tests/work/test_fu
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+import math
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["cancellation_times"]
+__all__ = ["cancellation_times", "seconds_until_last_poll"]
+
+LAST_POLL_SECONDS: Final = 0.2
+"""How long before a wait's deadline a running function asks the host for answers once more."""
+
+
+def seconds_until_last_poll(deadlines: Iterable[float], now: float) -> float:
+    """Return how soon the function must report, so that no timeout overtakes an accepted answer."""
+    delays = (deadline - LAST_POLL_SECONDS - now for deadline in deadlines)
+    return min((delay for delay in delays if delay > 0), default=math.inf)
 
 
 def cancellation_times(timers: Iterable[asyncio.TimerHandle]) -> dict[object, float]:

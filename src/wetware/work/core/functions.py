@@ -144,8 +144,8 @@ BUILT_IN_NAMES: Final = ("approve", "ask", "checkpoint", "continue_as_new", "exp
 """The helper functions that a durable function can call without importing them."""
 RUNTIME_VERSION: Final = 4
 """The version of the guest runtime that this node starts functions with."""
-ANSWER_DELIVERY_SECONDS: Final = 1.5
-"""How long an answer takes to reach a running function, which gets answers only between its reports."""
+ANSWER_DELIVERY_SECONDS: Final = 0.5
+"""How long before its deadline an answer is needed, so that a running function's last poll finds it."""
 MAX_CLEANUP_WAIT_SECONDS: Final = 600.0
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
@@ -482,7 +482,7 @@ class WaitDeadlines(Record):
         at: the deadline of each wait that has one, by its number, in seconds since the epoch.
     """
 
-    at: Mapping[str, Any] = field(default_factory=dict)
+    at: Mapping[str, object] = field(default_factory=dict)
 
     def is_too_late(self, function: Function, number: str, now: float) -> bool:
         """Return whether a wait would time out before an answer that is given now reaches it."""
