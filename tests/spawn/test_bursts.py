@@ -97,6 +97,9 @@ class Peer:
     async def pass_on(self, other, me, content):
         return await other.call_back(me, content)
 
+    async def forward(self, barrier, content):
+        return await barrier.wait(0, content)
+
     async def call_back(self, me, content):
         return await me.put("a", 0, content)
 
@@ -258,21 +261,37 @@ async def test_idle_stream_does_not_hide_that_the_calls_have_begun(node, monkeyp
 async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memory(node, monkeypatch):
     monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
     async with await node.actor(Peer, **SMALL_MEMORY) as actor:
-        calls = [asyncio.ensure_future(actor.poll(bytes(LARGE))) for _ in range(10)]
-        for call in calls[4:]:
+        calls = [asyncio.ensure_future(actor.poll("x" * LARGE)) for _ in range(16)]
+        for call in calls[12:]:
             with pytest.raises(LimitError, match="this call was not sent"):
                 await call
         assert await actor.put("a", 0) == 0
-        assert not any(call.done() for call in calls[:4])
+        assert not any(call.done() for call in calls[:12])
         for call in calls:
             call.cancel()
 
 
-async def test_actor_with_enough_memory_holds_as_many_waiting_large_calls_as_in_0_4_0(node, monkeypatch):
+@pytest.mark.parametrize("options", [{}, {"stop_timeout": 60}])
+async def test_actor_with_default_memory_holds_as_many_waiting_large_calls_as_any_in_0_4_0(
+    node, monkeypatch, options
+):
     monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
-    async with await node.actor(Barrier, limits={"memory": "1GiB"}) as actor:
+    async with await node.actor(Barrier, **options) as actor:
         content = "x" * 3_000_000
         assert await asyncio.gather(*(actor.wait(43, content) for _ in range(43))) == [len(content)] * 43
+
+
+async def test_actor_that_forwards_to_a_stalled_receiver_survives_a_burst(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
+    barrier = Barrier()
+    async with await node.actor(Peer) as actor:
+        receiver, content = exported(barrier), "x" * LARGE
+        calls = [asyncio.ensure_future(actor.forward(receiver, content)) for _ in range(46)]
+        with pytest.raises(LimitError, match="this call was not sent"):
+            await calls[-1]
+        barrier.is_full.set()
+        ends = await asyncio.gather(*calls, return_exceptions=True)
+        assert ends[:43] == [LARGE] * 43
 
 
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):

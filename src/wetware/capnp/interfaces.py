@@ -124,6 +124,7 @@ def handler(name: str, info: MethodInfo, declared: Any) -> Handler:
             if len(known) == len(fields):
                 raise
             answering = method(**known, context=context)
+        del message, given, fields  # so that a method which waits can free a large message
         answer = await answering
         return None if results is None else outcome(results, answer)
 

@@ -17,6 +17,8 @@ Invariants:
 7. A result exports only its handles (`handles.py`), or itself if it is a generator. They inherit the place of
    their calls, the listed exceptions, and the limits on open streams (`open_streams.py`).
 8. A caller's cancellation stops a call, unless its function is shielded (`shielding.py`) and has started.
+9. A guest frees a large call's message before the function starts. Its node relies on that for the number of
+   waiting calls that it sends (`host/guest_connection.py`).
 """
 
 from __future__ import annotations
@@ -287,6 +289,12 @@ class ExportedObject(HostObject_Server):
             )
         THIS_ACTOR.check_not_ending()
         is_creator = secret == THIS_ACTOR.secret
+        if IS_GUEST and len(arguments) + len(parts) > SMALL_BYTES:
+            # Only these two views may refer to the message, so that `invoke` can free it.
+            arguments = memoryview(arguments)
+            parts = memoryview(parts)
+            shapes = bytes(shapes)
+            handles = list(handles)
         offered = shapes if THIS_ACTOR.is_typed else b""
         request = method, arguments, number, context, handles, is_creator, offered, parts, accepts_parts
         if (gate := THIS_ACTOR.gate) is None:
@@ -348,6 +356,9 @@ class ExportedObject(HostObject_Server):
                         function, arguments, handles, conventions, shapes, sender, parts
                     )
                     (args, kwargs), size, is_typed = await self._read(steps, sent_bytes, call, must_wait)
+                    if IS_GUEST and sent_bytes > SMALL_BYTES and call is not None:  # invariant 9
+                        arguments.release()
+                        cast("memoryview", parts).release()
                 else:
                     sent, packed = decode_call(bytes(arguments))
                     args, kwargs = cast("Arguments", sent)

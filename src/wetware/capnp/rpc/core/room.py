@@ -96,13 +96,14 @@ class Room:
         max_bytes: the total size of the calls in progress beyond which further ones wait.
         max_calls: the same for their number.
         peer_bytes: the peer's `call_bytes_in`, by default the same as this end's.
+        stall_factor: the multiple of `max_bytes` that may be in progress once the calls have stalled.
         shortages: what queues can wait for, in the order in which a call needs it.
         used_bytes: the total size of the counted calls in progress.
     """
 
     __slots__ = (
         *("_connection", "_for_bytes", "_for_calls", "_for_last_bytes", "_for_patient", "_for_transport"),
-        *("max_bytes", "max_calls", "peer_bytes", "shortages", "used_bytes"),
+        *("max_bytes", "max_calls", "peer_bytes", "shortages", "stall_factor", "used_bytes"),
     )
 
     def __init__(self, connection: Connection) -> None:
@@ -123,6 +124,7 @@ class Room:
         self.max_bytes = limits.call_bytes_out
         self.max_calls = min(limits.calls_out, limits.questions)
         self.peer_bytes = limits.call_bytes_in
+        self.stall_factor = 1.5
         self.used_bytes = 0
 
     def find_shortage(self, queue: CallQueue, interface_id: int, size: int) -> Shortage | None:
@@ -151,7 +153,7 @@ class Room:
     @property
     def _max_stalled_bytes(self) -> int:
         """What a stalled connection may have in progress. A guest runs out of memory before it refuses."""
-        return min(self.max_bytes * 3 // 2, self.peer_bytes * 63 // 64)
+        return min(int(self.max_bytes * self.stall_factor), self.peer_bytes * 63 // 64)
 
     def _exceeds(self, size: int, limit: int) -> bool:
         # A call that is larger than the limit must not need a connection without any other call.
