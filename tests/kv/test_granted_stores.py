@@ -3,9 +3,11 @@
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tenant_cluster import TENANT, TenantCluster, tenant_cluster
+from waiting import until
 
-from wetware import RemoteError, WetwareError, leash
+from wetware import BrokenError, RemoteError, WetwareError, leash
 from wetware.guest import connect
+from wetware.host.cluster_peers import ClusterPeers
 from wetware.kv.client import Store
 from wetware.kv.granted_stores import remade_stores
 
@@ -35,6 +37,59 @@ async def test_store_is_remade_with_its_prefix_and_rights_until_its_account_is_r
         cluster.nodes[0].guests.revoke(there.id, "it was revoked")
         with pytest.raises(RemoteError, match="it was revoked"):
             await writer.get("key")
+
+
+async def refusal_of(store):
+    try:
+        await store.get("key")
+    except RemoteError as error:
+        return str(error)
+    return None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("route", ["direct", "dialled program", "dialled store"])
+async def test_revocation_on_the_clients_node_ends_only_the_stores_granted_through_it(tmp_path, route):
+    async with tenant_cluster(tmp_path, 3, ada=TENANT, bob=TENANT) as cluster:
+        there, here, third = [await cluster.login("ada", number) for number in range(3)]
+        source, target = here.node, there.node
+        if route == "dialled program":
+            source, target = third.node, await here.node.dial(there.node.peer)
+        elif route == "dialled store":
+            source = await here.node.dial(third.node.peer)
+        granted = await remade(source.store.capability, target)
+        others = [
+            await remade(there.node.store.capability, there),
+            await remade(third.node.store.capability, there),
+            await remade(
+                (await cluster.login("bob", 1)).node.store.capability, await cluster.login("bob", 0)
+            ),
+        ]
+        derived = granted.narrowed("k")
+        await derived.put("ey", "kept")
+        cluster.nodes[1].guests.revoke(here.id, "it was revoked")
+        assert "it was revoked" in await until(lambda: refusal_of(granted))
+        assert "it was revoked" in await refusal_of(derived)
+        assert [await refusal_of(each) for each in others] == [None] * 3
+        assert await remade(here.node.store.capability, there) is None
+
+
+@pytest.mark.slow
+async def test_revocation_reaches_a_node_that_was_unreachable_at_first(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        there, here = await cluster.login("ada", 0), await cluster.login("ada", 1)
+        granted = await remade(here.node.store.capability, there)
+        attempts = []
+
+        async def fail(_peers, peer):
+            attempts.append(peer)
+            raise BrokenError("unreachable")
+
+        with monkeypatch.context() as patch:
+            patch.setattr(ClusterPeers, "peering", fail)
+            cluster.nodes[1].guests.revoke(here.id, "it was revoked")
+            await until(lambda: len(attempts) > 1)
+        assert "it was revoked" in await until(lambda: refusal_of(granted))
 
 
 @pytest.mark.slow
@@ -91,7 +146,7 @@ async def test_actor_keeps_its_store_when_its_creator_and_that_node_have_gone(tm
         own = await later.node.cap_store.get("own")
         await later.node.store.delete("app/note")
         creator.client.connection.kill("the creator has gone")
-        cluster.nodes[1].guests.revoke(creator.id, "nothing on this node serves the account any more")
+        await cluster.clusters[1].__aexit__(None, None, None)
         assert await own.write() == b"kept"
         assert (await later.node.store.get("app/note")).value == b"kept"
         with pytest.raises(WetwareError):

@@ -245,14 +245,14 @@ class AccountSessions:
         That node can request sessions on behalf of its accounts. Each such session gets only what this node's
         policy grants to the account.
         """
-        return PeeringServer(
-            self._guests(),
-            account,
-            lambda who, for_program: self.make(
-                who, self._policy.decide(who), introduced=True, for_program=for_program
-            ),
-            links,
-        )
+
+        def session_for(who: PeerId, for_program: bool) -> Session_Builder:
+            session = self.make(who, self._policy.decide(who), introduced=True, for_program=for_program)
+            if origin := session.local.store_origin:
+                session.local.store_origin = f"{origin} {account}"  # that node can revoke the session too
+            return session
+
+        return PeeringServer(self._guests(), account, session_for, links)
 
 
 def _is_revoked_by(extension: Extension, name: str) -> bool:

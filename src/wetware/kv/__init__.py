@@ -1,7 +1,8 @@
 """The cluster's key-value store: versioned keys, transactions, watches and leases.
 
 `Store` (`client.py`) is the client, also for guests. `server.py` is the node's side, and `usage.py` enforces
-an account's limits. `granted_stores.py` gives a program the store of its own node.
+an account's limits. `granted_stores.py` gives a program the store of its own node, which
+`revocation_reports.py` ends if another node revokes the account.
 `cluster_store.py` routes each request to an engine (`engine.py`). In `embedded.py`, each
 change is a Raft entry that is applied to `core/keyspace.py`, and `watches.py` answers the watches. `etcd/`
 implements the same interface, and `remote.py` forwards for a node without a replica.

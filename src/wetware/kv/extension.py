@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.errors import LocalError
 from wetware.host.extension import Extension
+from wetware.kv.revocation_reports import RevocationReports
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -51,6 +52,7 @@ class KvExtension(Extension):
         self._etcd = etcd
         self._sessions = sessions
         self._is_node_stopping = False
+        self._revocations: RevocationReports | None = None
         guests.cap_store.set_shared_names_provider(self._cluster_names)
 
     @cached_property
@@ -90,6 +92,8 @@ class KvExtension(Extension):
     def revoke(self, account: PeerId, reason: str) -> None:
         if self._has_created_store:
             self.store.service.revoke(account, reason)
+        if self._revocations is not None:
+            self._revocations.report(account, reason)
 
     async def open(self, cluster: ClusterContext) -> None:
         if cluster.vote and (self._data is None or self._etcd):
@@ -101,6 +105,7 @@ class KvExtension(Extension):
     async def joined(self) -> AsyncIterator[None]:
         cluster, peers = self._cluster, self._cluster.peers()
         assert peers is not None, "the node is a member"
+        self._revocations = RevocationReports(peers, self._guests.create_task)
         try:
             await self.store.join(
                 peers,
@@ -114,6 +119,7 @@ class KvExtension(Extension):
             )
             yield
         finally:
+            self._revocations = None
             await self.store.leave()  # while the connections are still open: a leader hands over
             self.store.own.is_stopped = self._is_node_stopping  # a node can go on alone with its replica
 

@@ -8,16 +8,20 @@ Invariants:
    proxy has another hook, which is not known here.
 2. The replacement is narrowed from the store of the session that spawns. So a false origin gains nothing.
 3. The program's node decides whether the two are the same (`StoreHandle.remake`). If not, the grant stays.
+4. A revocation ends the replacement on each node that the original's calls would have passed. Those nodes
+   report their revocations to all others (`revocation_reports.py`).
 
 Tests: `tests/kv/test_granted_stores.py`.
 """
 
 from __future__ import annotations
 
+import contextlib
 import weakref
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from wetware.capnp.client import Client, hook_of
+from wetware.errors import WetwareError
 from wetware.schema.store_capnp import Store as StoreClient
 
 if TYPE_CHECKING:
@@ -59,6 +63,14 @@ def _derivation_of(held: Client | Server) -> _Derivation | None:
     return _derivations.get(hook) if hook is not None and hook in _derivations else None
 
 
+def _joined_origin(granted: str, spawning: str) -> str:
+    """Return the origin of a granted store, with all nodes that lie between it and the program."""
+    reach, node, *_dialling = granted.split(" ")
+    if granted == spawning:  # a node recognises its own store, so no other node lies between
+        return f"{reach} {node}"
+    return f"{granted} {spawning.partition(' ')[2]}"
+
+
 async def remade_stores(capabilities: Mapping[str, Client | Server], session: Session) -> dict[str, Client]:
     """Return a replacement for each store among `capabilities` that the node of `session` can remake."""
     remade: dict[str, Client] = {}
@@ -67,6 +79,10 @@ async def remade_stores(capabilities: Mapping[str, Client | Server], session: Se
         if (derivation := _derivation_of(held)) is not None and session.local.store_origin:
             own = StoreClient(hook_of(next(each.client for each in session.extra if each.name == "store")))
             origin, prefix, read_only = derivation
-            if store := (await own.remake(origin=origin, prefix=prefix, read_only=read_only)).store:
-                remade[name] = store
+            route = _joined_origin(origin, session.local.store_origin)
+            if store := (await own.remake(origin=route, prefix=prefix, read_only=read_only)).store:
+                with contextlib.suppress(WetwareError):
+                    # Afterwards, so that each revocation either fails this call, or finds the replacement.
+                    await StoreClient(hook_of(cast("Client", held))).narrow()
+                    remade[name] = store
     return remade

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.deadline import on_this_clock
+from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.history import encode
@@ -36,6 +37,9 @@ class MemberServer(Member_Server):
         if (neighbours := self._store.neighbours) is None:
             raise BrokenError("this node is starting or stopping: try again")
         return {"problem": await neighbours.dial_problem(neighbours.me, peer)}
+
+    async def revoked(self, *, peer: str, account: memoryview, reason: str, context: object) -> None:
+        self._store.service.revoke(PeerId(bytes(account)), reason, through=peer)
 
     async def store(self, *, context: Any) -> Any:
         return {"store": self._store.service.peer_handle()}

@@ -83,12 +83,15 @@ _WATCH_QUOTA: Final = "watches of the store"
 _NODE_LIMITS: Final = {_LEASE_QUOTA: 16_384, _WATCH_QUOTA: 16_384}
 _ACCOUNT_LIMITS: Final = {_LEASE_QUOTA: 4096, _WATCH_QUOTA: 1024}
 
+_MAX_ROUTE_NODES: Final = 4
+"""The nodes of a remade store: the original's, the program's, and for each the node that has dialled it."""
+
 
 class _AccountState:
     """The state of an account that uses the store: its quota, its leases, and any revocation reason.
 
     `limits` has the maximum bytes of its keys, by key prefix. For the callbacks, see
-    `StoreService.internal_handle`.
+    `StoreService.internal_handle`. `route` has the nodes through which a remade store was granted.
     """
 
     __slots__ = (
@@ -101,6 +104,7 @@ class _AccountState:
         "limits",
         "quota",
         "revoked",
+        "route",
     )
 
     def __init__(self, account: object, quota: Quota, limits: Mapping[str, int]) -> None:
@@ -112,6 +116,7 @@ class _AccountState:
         self.charge_reserve: ChargeReserve | None = None
         self.leases: weakref.WeakSet[_LeaseHandle] = weakref.WeakSet()
         self.revoked = ""
+        self.route: tuple[str, ...] = ()
 
 
 async def _fail_watch(_prefix: str, _since: int) -> NoReturn:
@@ -226,10 +231,13 @@ class StoreService(Generic[K]):
         holder.admit, holder.amend, holder.charge_reserve = admit, amend, charge_reserve
         return StoreHandle(self, holder, RESERVED_PREFIX + prefix, whole=True)
 
-    def revoke(self, account: K, why: str) -> None:
-        """End an account's leases, and reject all further calls of its handles."""
+    def revoke(self, account: K, why: str, *, through: str | None = None) -> None:
+        """End an account's leases, and reject all further calls of its handles.
+
+        With `through`, only the stores that were granted through that node end.
+        """
         for holder in list(self._holders):
-            if holder.account == account:
+            if holder.account == account and (through is None or through in holder.route):
                 holder.revoked = why
                 for lease in list(holder.leases):
                     lease.released()
@@ -556,23 +564,31 @@ class StoreHandle(Store_Server):
                 f"the prefix {prefix[:80]!r} is too long: a key and its prefixes can have "
                 f"{MAX_KEY_BYTES} bytes together"
             )
+        if self.holder.revoked:
+            raise RemoteError(self.holder.revoked)
         if not self._is_visible(self._prefix + prefix):
             raise RemoteError(_RESERVED_KEY_MESSAGE)
         return {"store": self.narrowed(prefix, write=not read_only)}
 
     def _session_origin(self) -> str:
-        """Return `Session.storeOrigin`: this node, and a hash of the account, keys and rights."""
+        """Return `Session.storeOrigin`: a hash of the account, keys and rights, and then this node."""
         reach = repr((str(self.holder.account), self._prefix, sorted(self._rules)))
-        return f"{self._service.home.partition('/')[0]} {blake2b(reach.encode(), digest_size=16).hexdigest()}"
+        return f"{blake2b(reach.encode(), digest_size=16).hexdigest()} {self._service.home.partition('/')[0]}"
 
     async def remake(
         self, *, origin: str, prefix: str, read_only: bool, context: object
     ) -> Store_RemakeResults_Fields:
-        node, _, reach = origin.partition(" ")
+        reach, *route = origin.split(" ", _MAX_ROUTE_NODES)
         # Under another policy, the same prefix could name other keys, or allow more than was granted.
-        if reach != self._session_origin().partition(" ")[2] or not self._service.is_member(node):
+        is_same = reach == self._session_origin().partition(" ")[0]
+        if not (is_same and route and all(map(self._service.is_member, route))):
             return {}
-        return {"store": (await self.narrow(prefix=prefix, read_only=read_only, context=context))["store"]}
+        remade: StoreHandle = (await self.narrow(prefix=prefix, read_only=read_only, context=context))[
+            "store"
+        ]
+        remade.holder = self._service.handle(self.holder.account, self.holder.limits).holder
+        remade.holder.route = tuple(route)
+        return {"store": remade}
 
     def _authorized_admin_operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)

@@ -47,7 +47,8 @@ interface Store {
 
   remake @9 (origin :Text, prefix :Text, readOnly :Bool) -> (store :Store);
   # Like `narrow`, if this is a session's store, and `origin` is the `Session.storeOrigin` of one in the same
-  # cluster, with the same account, keys and rights. Otherwise `store` is null.
+  # cluster, with the same account, keys and rights. Otherwise `store` is null. `origin` may list further
+  # nodes. The store ends if one of its nodes revokes the account.
 }
 
 interface Lease {
@@ -151,6 +152,9 @@ interface Member {
 
   dial @13 (peer :Text) -> (problem :Text);
   # Test whether this node can open a direct connection to another member. `problem` is empty if it can.
+
+  revoked @14 (peer :Text, account :Data, reason :Text) -> ();
+  # The node `peer` has revoked an account. End the stores that were remade with that node in their `origin`.
 }
 
 struct Replica {

@@ -299,7 +299,8 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     @_rt.method(9)
     def remake(self, **params: _rt.Unpack[Store_RemakeParams_Fields]) -> Store_RemakeResults_Promise:
         """Like `narrow`, if this is a session's store, and `origin` is the `Session.storeOrigin` of one in the same
-        cluster, with the same account, keys and rights. Otherwise `store` is null.
+        cluster, with the same account, keys and rights. Otherwise `store` is null. `origin` may list further
+        nodes. The store ends if one of its nodes revokes the account.
         """
         ...
 class Store_Server(_rt.Server, client=Store):
@@ -651,6 +652,17 @@ class Member_DialResults(_rt.StructReader, size=(0, 1), id=0x893c085640979978):
 class Member_DialResults_Builder(Member_DialResults, _rt.StructBuilder): __slots__ = ()
 class Member_DialResults_Promise(_rt.PendingCall[Member_DialResults]): __slots__ = ()
 
+class Member_RevokedParams(_rt.StructReader, size=(0, 3), id=0xcb91b592e67a692d):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Member_RevokedParams_Builder"
+    peer: _rt.Text = _rt.at(0)
+    account: _rt.Data = _rt.at(1)
+    reason: _rt.Text = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Member_RevokedParams_Fields]) -> Member_RevokedParams_Builder:
+        return _rt.new_message(Member_RevokedParams_Builder, fields)
+class Member_RevokedParams_Builder(Member_RevokedParams, _rt.StructBuilder): __slots__ = ()
+
 class Member(_rt.Client, id=0x897d988b975c0865):
     """The interface through which the nodes of a cluster replicate the key-value store."""
     __slots__ = ()
@@ -682,6 +694,8 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     WithdrawResults: _rt.TypeAlias = "_rt.Empty"
     DialParams: _rt.TypeAlias = "Member_DialParams"
     DialResults: _rt.TypeAlias = "Member_DialResults"
+    RevokedParams: _rt.TypeAlias = "Member_RevokedParams"
+    RevokedResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
@@ -755,6 +769,10 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     def dial(self, **params: _rt.Unpack[Member_DialParams_Fields]) -> Member_DialResults_Promise:
         """Test whether this node can open a direct connection to another member. `problem` is empty if it can."""
         ...
+    @_rt.method(14)
+    def revoked(self, **params: _rt.Unpack[Member_RevokedParams_Fields]) -> _rt.Empty_Promise:
+        """The node `peer` has revoked an account. End the stores that were remade with that node in their `origin`."""
+        ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()
     @_rt.abstractmethod
@@ -814,6 +832,10 @@ class Member_Server(_rt.Server, client=Member):
     async def dial(
         self, *, peer: str, context: _rt.CallContext,
     ) -> _rt.Returns[Member_DialResults, Member_DialResults_Fields]: ...
+    @_rt.abstractmethod
+    async def revoked(
+        self, *, peer: str, account: memoryview, reason: str, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Replica(_rt.StructReader, size=(6, 5), id=0xccf93b1e42959ea8):
     __slots__ = ()
@@ -955,6 +977,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Member_DialParams_Fields = _rt.TypedDict("Member_DialParams_Fields", {"peer": "str | None"}, total=False)
     Member_DialResults_Fields = _rt.TypedDict("Member_DialResults_Fields", {"problem": "str"}, total=False)
+    Member_RevokedParams_Fields = _rt.TypedDict("Member_RevokedParams_Fields", {
+        "peer": "str | None", "account": "_rt.Bytes | None", "reason": "str | None",
+    }, total=False)
     Replica_Fields = _rt.TypedDict("Replica_Fields", {
         "peer": "str", "name": "str", "member": "int", "role": "str", "reachable": "bool", "lag": "int",
         "revision": "int", "keys": "int", "bytes": "int", "problems": "_rt.Iterable[str]", "vote": "str",
