@@ -545,8 +545,9 @@ async def test_class_that_cannot_start_leaves_the_registered_one_running(node, k
 @pytest.mark.slow
 async def test_update_whose_constructor_raises_is_rolled_back_with_that_error(cluster):
     accounts = await cluster.client.actors.register(Account)
-    with pytest.raises(WetwareError, match="KeyError: 'opening'"):
+    with pytest.raises(WetwareError, match="KeyError: 'opening'") as raised:
         await cluster.client.actors.register(Unconstructible, name="Account")
+    assert "wetware/guest" not in str(raised.value)
     assert await accounts["a"].deposit(1) == 101
 
 

@@ -32,7 +32,13 @@ from wetware.guest.turns.effects import TURN, Effects, RefusedEffectError
 from wetware.guest.turns.state import StateFormat
 from wetware.guest.unstarted import refuse_discarded_calls
 from wetware.schema.actors_capnp import Turns_Server
-from wetware.spawn.calls.error_replies import RESULT_PROBLEM, error_for_guest, error_reply, reply_for_creator
+from wetware.spawn.calls.error_replies import (
+    RESULT_PROBLEM,
+    error_for_guest,
+    error_reply,
+    reply_for_creator,
+    traceback_of,
+)
 from wetware.spawn.calls.object_server import ExportedObject
 from wetware.spawn.calls.offered_methods import offered_methods
 from wetware.spawn.calls.received_values import OWN_CLASSES
@@ -87,12 +93,14 @@ class _TurnServer(Turns_Server):
         self._has_warned_of_size = False
 
     async def try_constructor(self) -> None:
-        """Raise the error of a constructor that fails before it reads its key, and so fails every call."""
+        """Exit with the error of a constructor that fails before it reads its key, and so for every key."""
         trial, earlier_tasks = _Trial(), asyncio.all_tasks()
         token = TURN.set(trial)
         try:
             with contextlib.suppress(_NeedsKey):
                 self._kind()
+        except Exception as error:  # noqa: BLE001 - the constructor may raise anything
+            raise SystemExit(traceback_of(error).rstrip()) from None
         finally:
             TURN.reset(token)
             trial.has_ended = True
