@@ -11,11 +11,14 @@ from memory_cluster import WAIT_SECONDS
 from waiting import until
 
 import wetware
-from wetware.base.guest_protocol.function_protocol import ANSWER_TIMES, NEXT_REPLY_TIME
+from wetware.base.guest_protocol.function_protocol import (
+    ANSWER_TIMES,
+    NEXT_REPLY_TIME,
+    POLL_TIME,
+    WAIT_DEADLINES,
+)
 from wetware.errors import LocalError
-from wetware.guest.wait_deadlines import seconds_until_last_poll
 from wetware.work import answers as stored_answers
-from wetware.work.core.functions import ANSWER_DELIVERY_SECONDS
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.node import function_step
 
@@ -219,10 +222,50 @@ async def f():
 STAY = "threading.Thread(target=threading.Event().wait, daemon=True).start()"
 
 
-def test_running_function_polls_once_between_the_last_accepted_answer_and_the_timeout():
-    poll = 90 + seconds_until_last_poll([200.0, 100.0], now=90)
-    assert 100 - ANSWER_DELIVERY_SECONDS < poll < 100
-    assert seconds_until_last_poll([200.0, 100.0], now=poll + 0.01) > 99
+BLOCKED = """
+from wetware.guest.functions import begin, expect, go_on, result, set_clock_ahead
+import asyncio, time
+set_clock_ahead(0)
+blocks = asyncio.Event()
+
+async def block():
+    await blocks.wait()
+    set_clock_ahead(7200)  # as if this task had computed for that long
+
+async def f():
+    task = asyncio.create_task(block())
+    try:
+        return await asyncio.wait_for(expect(), 3600)
+    except TimeoutError:
+        return "timed out"
+"""
+
+
+@pytest.mark.parametrize("is_reported", [True, False])
+@pytest.mark.parametrize(("offset", "expected"), [(-600, "yes"), (600, "timed out"), (None, "timed out")])
+@pytest.mark.slow
+async def test_timeout_does_not_overtake_an_answer_while_another_task_blocks(
+    tmp_path, is_reported, offset, expected
+):
+    async with wetware.Node(blob_dir=tmp_path / "blobs") as node, node.interpreter() as python:
+        await python.run(BLOCKED)
+        if is_reported:
+            await python.run("await begin('f', f, [], {}, 60)")
+        resume = "go_on({}, 60)" if is_reported else "begin('f', f, [], {}, 60)"
+        report = (await python.run(f"blocks.set() or await {resume}")).value
+        assert (list(report["asks"]), report["rests"]) == (["1"], False)
+        deadline = report[WAIT_DEADLINES]["1"]
+        answers = {} if offset is None else {"1": "yes", ANSWER_TIMES: {"1": deadline + offset}}
+        assert (await python.run(f"await go_on({answers}, 60)\nresult()")).value == expected
+
+
+@pytest.mark.slow
+async def test_resumed_function_polls_again_if_its_answers_are_older_than_its_timeout(tmp_path):
+    async with wetware.Node(blob_dir=tmp_path / "blobs") as node, node.interpreter() as python:
+        deadline = (await python.run(f"{BLOCKED}\nawait begin('f', f, [], {{}}, 60)")).value["until"]
+        await python.run(f"set_clock_ahead(7200)\nawait go_on({ {POLL_TIME: deadline - 900} }, 60)")
+        answers = {"1": "yes", ANSWER_TIMES: {"1": deadline - 600}}
+        assert (await python.run(f"await go_on({answers}, 60)\nresult()")).value == "yes"
 
 
 async def answer_after(seconds, rig, monkeypatch):

@@ -45,6 +45,7 @@ from wetware.base.guest_protocol.function_protocol import (
     KEEPS_RETRY_KEYS,
     LAST_WAIT,
     NEXT_REPLY_TIME,
+    POLL_TIME,
     WAIT_DEADLINES,
 )
 from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
@@ -63,7 +64,7 @@ from wetware.guest.runner import cpu_clocks
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.runner.time_format import TimeFunction
 from wetware.guest.session import uses_host
-from wetware.guest.wait_deadlines import cancellation_times, seconds_until_last_poll
+from wetware.guest.wait_deadlines import cancellation_times, guard_timeouts
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
@@ -79,6 +80,8 @@ MIN_SUSPEND_SECONDS: Final = 1.0
 """The shortest wait for which a function is suspended."""
 OVERDUE_REPORT_SECONDS: Final = 0.05
 """How often a function asks the host whether a timer that is held back may expire."""
+POLL_TOLERANCE_SECONDS: Final = 0.1
+"""How long before a wait's deadline the host's last poll for answers may be. It accepts none that late."""
 CHECKPOINT_TIMEOUT_SECONDS: Final = 30.0
 """How long a checkpoint waits for the calls, requests and threads of other tasks."""
 MAX_BACKOFF_SECONDS: Final = 300.0
@@ -129,7 +132,7 @@ class _DurableFunctionState:
         self.keeps_retry_keys = True  # whether the current node does
         self._loop = loop
         self._waits: dict[str, _ExternalWait] = {}
-        self._deadlines: dict[str, float] = {}  # of the waits in the last report
+        self._polled_at = 0.0  # when the host last looked for answers
         self._count = 0
         self._reported_count = 0
         self._missed = MissedEvents(loop, self._deliver, self._has_new_waits)
@@ -200,12 +203,12 @@ class _DurableFunctionState:
         )
         if self._missed.is_overdue:
             report_interval = min(report_interval, OVERDUE_REPORT_SECONDS)
-        report_interval = min(report_interval, seconds_until_last_poll(self._deadlines.values(), time.time()))
+        self._polled_at = max(answers.get(POLL_TIME, time.time()), self._ended_at)
         self.keeps_retry_keys = KEEPS_RETRY_KEYS in answers
         self._update_checkpoints(answers.get(CHECKPOINT_OUTCOME))
         self._turn_ended = loop.create_future()
         self._suspend_blockers = None
-        self._report_timer = loop.call_later(report_interval, self._on_function_done)
+        self._report_timer = loop.call_later(report_interval, self._on_report_due)
         self.task.add_done_callback(self._on_function_done)
         loop.on_idle = self._on_idle
         try:
@@ -284,21 +287,26 @@ class _DurableFunctionState:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True} if self.successor is None else {"done": True, "successor": self.successor}
-        rests = not self._missed and self._can_suspend()
+        rests = not (self._missed or self._missed.timers) and self._can_suspend()
         is_checkpoint = rests and bool(self._checkpoints)
         # To a node of 0.4.0, a checkpoint is a timer that has expired.
         due = self._loop_ended_at if is_checkpoint else self._next_timer_time()
-        self._deadlines = self._wait_deadlines()
+        guard_timeouts(self._timers(), self._postpone_timeout)
+        deadlines = self._wait_deadlines()
         if rests:
             self._missed.park_timers()
         self._reported_count = self._count
         # The host would send an answer that is held back again and again.
-        waits = {number: wait for number, wait in self._waits.items() if number not in self._missed.answers}
+        waits = {
+            number: wait
+            for number, wait in self._waits.items()
+            if not (number in self._missed.answers or wait.answer.done())
+        }
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in waits.items()},
             "approvals": [number for number, wait in waits.items() if wait.approval],
-            WAIT_DEADLINES: self._deadlines,
+            WAIT_DEADLINES: deadlines,
             LAST_WAIT: str(self._count),
             IS_BACKING_OFF: bool(DELAYED_CALLS),
             "rests": rests,
@@ -313,13 +321,35 @@ class _DurableFunctionState:
         """Return when a timeout ends each wait that has one, in seconds since the epoch."""
         if not self._waits:
             return {}
-        times = cancellation_times([*self._loop._scheduled, *self._missed.timers])  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
+        times = cancellation_times(self._timers())
         to_epoch = self._ended_at - self._loop_ended_at
         return {
             number: times[wait.answer] + to_epoch
             for number, wait in self._waits.items()
             if times.get(wait.answer, math.inf) < math.inf
         }
+
+    def _timers(self) -> list[asyncio.TimerHandle]:
+        """Return the timers that have yet to run, including those that have just expired."""
+        handles = [*self._loop._scheduled, *self._loop._ready, *self._missed.timers]  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
+        return [handle for handle in handles if isinstance(handle, asyncio.TimerHandle)]
+
+    def _postpone_timeout(self, timer: asyncio.TimerHandle) -> bool:
+        """Poll the host first, and return True, if a timeout may overtake an accepted answer."""
+        deadline = timer.when() + time.time() - self._loop.time()
+        if deadline <= self._polled_at + POLL_TOLERANCE_SECONDS:
+            return False
+        cancelled = cancellation_times([timer])
+        if not any(wait.answer in cancelled for wait in self._waits.values()):
+            return False
+        self._missed.park_expired(timer, deadline)
+        self._on_function_done()
+        return True
+
+    def _on_report_due(self) -> None:
+        # If a task has blocked the loop, timeouts that no report has seen run next.
+        guard_timeouts(self._timers(), self._postpone_timeout)
+        self._on_function_done()
 
     def _on_function_done(self, _done: object = None) -> None:
         if self._turn_ended is not None and not self._turn_ended.done():

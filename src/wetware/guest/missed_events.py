@@ -3,8 +3,8 @@
 A turn may run long after it became due. Without an order, every timer would then expire at once, even if the
 answer or the reply that it guards had come in time. Invariants:
 
-1. The loop's clock always shows the present. Only timers from before a suspension are held back, so the ones
-   that the function starts afterwards get their full time.
+1. The loop's clock always shows the present. Only timers from before a suspension, and expired timeouts of
+   waits, are held back, so the ones that the function starts afterwards get their full time.
 2. The function reacts to an event before it gets one of the other kind.
 3. A timer or an answer waits for the stored replies that are older, unless the function is at rest.
 4. A saved function has only parked timers here, and any node's next snippet restores them.
@@ -74,7 +74,11 @@ class MissedEvents:
     @property
     def timers(self) -> list[asyncio.TimerHandle]:
         """The timers that are held back."""
-        return [what for _, what in self._events if not isinstance(what, str)]
+        return [what for _, what in (*self._events, *self._parked) if not isinstance(what, str)]
+
+    def park_expired(self, timer: asyncio.TimerHandle, at: float) -> None:
+        """Run a timer again in the next snippet, after the answers from before `at`."""
+        self._parked.append(_Event(at, timer))
 
     def park_timers(self) -> None:
         """Take the timers out of the loop, which would run them before the next snippet has its answers."""

@@ -7,22 +7,40 @@ such as one behind `asyncio.shield`, has no deadline. Tests: `tests/work/test_fu
 from __future__ import annotations
 
 import asyncio
-import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
-__all__ = ["cancellation_times", "seconds_until_last_poll"]
-
-LAST_POLL_SECONDS: Final = 0.2
-"""How long before a wait's deadline a running function asks the host for answers once more."""
+__all__ = ["cancellation_times", "guard_timeouts"]
 
 
-def seconds_until_last_poll(deadlines: Iterable[float], now: float) -> float:
-    """Return how soon the function must report, so that no timeout overtakes an accepted answer."""
-    delays = (deadline - LAST_POLL_SECONDS - now for deadline in deadlines)
-    return min((delay for delay in delays if delay > 0), default=math.inf)
+class _GuardedTimeout:
+    """The callback of a timeout's timer. It does nothing if `postpone` takes the timer, to run it again."""
+
+    def __init__(self, timer: asyncio.TimerHandle, postpone: Callable[[asyncio.TimerHandle], bool]) -> None:
+        self._timer = timer
+        self._postpone = postpone
+        self._expire: Callable[[], None] = timer._callback  # type: ignore[attr-defined]  # noqa: SLF001 - private to asyncio
+        self.__self__ = _timeout_of(timer)
+
+    def __call__(self) -> None:
+        if not self._postpone(self._timer):
+            self._expire()
+
+
+def _timeout_of(handle: asyncio.Handle) -> asyncio.Timeout | None:
+    owner = getattr(getattr(handle, "_callback", None), "__self__", None)
+    return owner if isinstance(owner, asyncio.Timeout) else None
+
+
+def guard_timeouts(
+    timers: Iterable[asyncio.TimerHandle], postpone: Callable[[asyncio.TimerHandle], bool]
+) -> None:
+    """Make the timers of `asyncio.timeout` and `wait_for` expire only if `postpone` returns False."""
+    for timer in timers:
+        if _timeout_of(timer) is not None and not isinstance(timer._callback, _GuardedTimeout):  # type: ignore[attr-defined]  # noqa: SLF001 - private to asyncio
+            timer._callback = _GuardedTimeout(timer, postpone)  # type: ignore[attr-defined]  # noqa: SLF001 - as above
 
 
 def cancellation_times(timers: Iterable[asyncio.TimerHandle]) -> dict[object, float]:
@@ -30,8 +48,8 @@ def cancellation_times(timers: Iterable[asyncio.TimerHandle]) -> dict[object, fl
     times: dict[object, float] = {}
     groups = _tasks_by_group_future()
     for timer in sorted(timers):
-        timeout = getattr(getattr(timer, "_callback", None), "__self__", None)
-        pending = [vars(timeout).get("_task")] if isinstance(timeout, asyncio.Timeout) else []
+        timeout = _timeout_of(timer)
+        pending = [] if timeout is None else [vars(timeout).get("_task")]
         while pending:
             future = pending.pop()
             if future is not None and future not in times:
