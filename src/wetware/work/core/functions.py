@@ -190,7 +190,7 @@ class PendingWaitsReport:
     warnings: Sequence[str] = ()
     is_checkpoint: bool = False
     is_backing_off: bool = False
-    deadlines: Mapping[str, float] = field(default_factory=dict)
+    deadlines: Mapping[str, object] = field(default_factory=dict)
     last_wait: int = 0
 
     @classmethod
