@@ -66,7 +66,8 @@ def history(seed):
     [
         ("/tmp", range(20)),
         ("/data", range(8)),
-        pytest.param("/tmp", range(20, 2000), marks=pytest.mark.nightly),
+        pytest.param("/tmp", range(20, 1000), marks=pytest.mark.nightly),  # more would exceed a value's size
+        pytest.param("/tmp", range(1000, 2000), marks=pytest.mark.nightly),
         pytest.param("/data", range(8, 1000), marks=pytest.mark.nightly),
     ],
 )

@@ -21,7 +21,8 @@ LIMITS = Limits(memory="64MiB", cpu="1s", deadline="60s", output="200kB")
 LIMITS_OF = {
     "cpu": replace(LIMITS, cpu=0.3),
     "failed": replace(LIMITS, cpu=20.0, memory=128 << 20),  # endless recursion needs native stack
-    "memory": replace(LIMITS, cpu=20.0),
+    # Without free memory, an isolated guest can need half a minute to unwind an endless recursion.
+    "memory": replace(LIMITS, cpu=300.0, deadline=600.0),
     "output": replace(LIMITS, cpu=20.0, output=20_000),
     "deadline": replace(LIMITS, deadline=1.0),
 }
