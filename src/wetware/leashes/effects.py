@@ -123,7 +123,7 @@ EFFECTS: Final = {
     "serve:Site": "url ready drain connect",
     "store:Lease": "end",
     "store:Member": (
-        "copy store raft join alive named keep forget backups compare report remove withdraw dial"
+        "copy store raft join alive named keep forget backups compare report remove withdraw dial revoked"
     ),
     "store:Store": "get list=watch>get commit lease recover status removeMember narrow* remake*",
     "tcp:Connection,ByteSource": "pull write end",
