@@ -36,7 +36,7 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.skipif(bool(NO_NETWO
 SEED = os.environ.get("WW_TEST_SOAK_SEED", "1")
 MINUTES = float(os.environ.get("WW_TEST_SOAK_MINUTES", "60"))
 ENDING_EVENTS = {"restart", "kill", "leave"}
-"""These replace a process, and so would hide its leaks. The last third of the long form has none."""
+"""These replace a process, and so would hide its leaks. The last 35 minutes of the hour have none."""
 REQUEST = re.compile(r"requested (\d+): (\S+)")
 SETTLEMENT = re.compile(r"refund (\d+) (.+)")
 
@@ -330,8 +330,10 @@ async def test_hour_of_mishaps_loses_repeats_and_leaks_nothing(fleet, monkeypatc
 
     async with soaking(fleet, monkeypatch, client_count=20) as soak:
         async with mishaps():
-            await asyncio.sleep(40 * MINUTES)
+            await asyncio.sleep(25 * MINUTES)
         async with mishaps(excluded=ENDING_EVENTS):
+            # A new node first fills its log's cache, and its allocators reach the peak of a burst.
+            await asyncio.sleep(15 * MINUTES)
             grown = await check_that_resources_level_off(soak, 20 * MINUTES)
     assert grown == []
     warnings = [each["message"] for node in fleet.nodes for each in node.told("warning")]
