@@ -409,6 +409,17 @@ async def test_executor_cannot_spawn_after_its_root_process_has_exited(world):
     assert await pids(world.whole) == [other.pid]
 
 
+async def test_block_of_a_process_ends_only_after_its_descendants(world):
+    root, view = await world.root()
+    async with root:
+        child = None
+        for _ in range(8):
+            child = await spawn(view, SLEEP, **({} if child is None else {"parent": child}))
+    assert world.node.ps() == []
+    async with root:  # it has ended already
+        pass
+
+
 async def test_child_limits_cannot_exceed_parent_limits(world):
     _, view = await world.root(memory=1 << 20, deadline=1000)
     with pytest.raises(CallError, match="memory"):

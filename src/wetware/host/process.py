@@ -24,6 +24,7 @@ from wetware.process.stimuli import (
     Unlink,
     Wait,
 )
+from wetware.process.views import subtree
 from wetware.spawn.spec import as_process
 from wetware.spawn.usage import Usage
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
@@ -512,8 +513,12 @@ class Process:
         return self
 
     async def __aexit__(self, *_error: object) -> None:
+        # Children start to end only after their parent, and hold their memory until they have ended.
+        tree = [entry.what for entry, _, _ in subtree(self.entry)]
         self.kill()
-        await self.monitor()
+        for process in tree:
+            if isinstance(process, Process):
+                await process.monitor()
 
     def __repr__(self) -> str:
         return f"<process {self.pid} {self.name!r} {self.info().state}>"
