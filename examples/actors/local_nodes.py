@@ -9,8 +9,10 @@ from wetware.testing.cluster import LocalCluster
 
 @contextlib.asynccontextmanager
 async def three_nodes():
+    # The nodes share this computer's CPUs, and compile packages such as numpy at idle priority.
+    options = ["--serve", "127.0.0.1:*", "--compile-time", "10m"]
     with tempfile.TemporaryDirectory() as folder:
-        async with LocalCluster(folder, ["anna"], options=["--serve", "127.0.0.1:*"]) as cluster:
+        async with LocalCluster(folder, ["anna"], options=options) as cluster:
             for name in ("bert", "cleo"):
                 await cluster.start(name, "--meta", "role=worker")
             yield cluster
