@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.deadline import on_this_clock
 from wetware.cluster.keys.identity import PeerId
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from wetware.schema.store_capnp import Member_DialResults_Fields
 
 __all__ = ["MemberServer"]
+
+_MAX_REASON_CHARACTERS: Final = 500
 
 
 class MemberServer(Member_Server):
@@ -39,7 +41,8 @@ class MemberServer(Member_Server):
         return {"problem": await neighbours.dial_problem(neighbours.me, peer)}
 
     async def revoked(self, *, peer: str, account: memoryview, reason: str, context: object) -> None:
-        self._store.service.revoke(PeerId(bytes(account)), reason, through=peer)
+        # `peer` need not be verified: whoever holds a `Member` can already write the whole store.
+        self._store.service.revoke(PeerId(bytes(account)), reason[:_MAX_REASON_CHARACTERS], through=peer)
 
     async def store(self, *, context: Any) -> Any:
         return {"store": self._store.service.peer_handle()}
