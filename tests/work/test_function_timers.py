@@ -19,6 +19,7 @@ from wetware.base.guest_protocol.function_protocol import (
 )
 from wetware.errors import LocalError
 from wetware.work import answers as stored_answers
+from wetware.work import function_questions
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.node import function_step
 
@@ -302,6 +303,15 @@ async def test_answer_after_the_timeout_is_refused_although_no_turn_has_run(rig,
     await rig.start(WAITS.format(first=first, wait=wait))
     assert not await answer_after(7200, rig, monkeypatch)
     assert not await rig.stored("answer/")
+
+
+@pytest.mark.slow
+async def test_question_is_listed_only_until_its_timeout(rig, monkeypatch):
+    await rig.start(WAITS.format(first="pass", wait="approve('ada', 'pay?', timeout='1h')"))
+    questions = FunctionQuestions(lambda: rig.records)
+    await until(questions.list)
+    monkeypatch.setattr(function_questions, "time", SimpleNamespace(time=lambda: time.time() + 7200))
+    assert await questions.list() == []
 
 
 @pytest.mark.slow

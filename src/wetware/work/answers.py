@@ -35,7 +35,13 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.kv.core.transaction import Transaction
 
-__all__ = ["delete_keys_with_prefix", "delete_messages", "read_deadlines", "store_answer", "with_answerers"]
+__all__ = [
+    "delete_keys_with_prefix",
+    "delete_messages",
+    "read_all_deadlines",
+    "store_answer",
+    "with_answerers",
+]
 
 MAX_WAITS_ANSWERABLE_IN_ADVANCE: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
@@ -74,7 +80,7 @@ async def store_answer(
             return False  # a repeated step has replaced the question since it was listed
         if wait is not None and wait[0] and not as_person:
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
-        deadlines = None if wait is None else await read_deadlines(store, name, function)
+        deadlines = None if wait is None else await _read_deadlines(store, name, function)
         now = time.time_ns()  # the function compares the same time with its timers
         if deadlines is not None and deadlines.is_too_late(function, number, now / 1e9):
             return False
@@ -92,12 +98,25 @@ async def store_answer(
     return False
 
 
-async def read_deadlines(store: Store, name: str, function: Function) -> WaitDeadlines:
+async def _read_deadlines(store: Store, name: str, function: Function) -> WaitDeadlines:
     """Return the deadlines of a function's waits. `store` is the prefix of the account's functions."""
     found = await store.get(f"{EARLY_ANSWER_PREFIX}{name}/{function.instance_id}/{DEADLINES_KEY}")
-    if found is not None:
-        with ignoring_damage():
-            return WaitDeadlines.read(found.value)
+    return WaitDeadlines() if found is None else _decode_deadlines(found.value)
+
+
+async def read_all_deadlines(store: Store) -> dict[str, WaitDeadlines]:
+    """Return the deadlines of all functions of an account that have some, by `NAME/ID`."""
+    suffix = f"/{DEADLINES_KEY}"
+    return {
+        item.key.removeprefix(EARLY_ANSWER_PREFIX).removesuffix(suffix): _decode_deadlines(item.value)
+        async for item in store.items(EARLY_ANSWER_PREFIX)
+        if item.key.endswith(suffix)
+    }
+
+
+def _decode_deadlines(content: bytes) -> WaitDeadlines:
+    with ignoring_damage():
+        return WaitDeadlines.read(content)
     return WaitDeadlines()
 
 

@@ -15,11 +15,12 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
-from wetware.work.answers import read_deadlines, store_answer
+from wetware.work.answers import read_all_deadlines, store_answer
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     FUNCTION_PREFIX,
     Function,
+    WaitDeadlines,
     awaited_answers,
     functions_prefix,
 )
@@ -142,6 +143,8 @@ class FunctionQuestions:
                 continue
             own = store.narrowed(functions_prefix(account))
             answered = {item.key.removeprefix(ANSWER_PREFIX) async for item in own.items(ANSWER_PREFIX)}
+            # The deadlines of a question that is asked meanwhile are missing, but `store_answer` checks them.
+            all_deadlines = await read_all_deadlines(own)
             async for item in own.items(FUNCTION_PREFIX):
                 await pacer.before(item.value, item.version)
                 place = RecordKey(
@@ -153,9 +156,7 @@ class FunctionQuestions:
                 except LocalError:  # it is damaged, or from a later version
                     continue
                 waits = [wait for wait in waits if wait.to and f"{place.key}/{wait.number}" not in answered]
-                if not waits:
-                    continue
-                deadlines = await read_deadlines(own, place.key, function)
+                deadlines = all_deadlines.get(f"{place.key}/{function.instance_id}", WaitDeadlines())
                 for wait in waits:
                     if not deadlines.is_too_late(function, wait.number, time.time()):
                         yield own, wait
