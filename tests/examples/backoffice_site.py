@@ -204,10 +204,14 @@ class Clients(Programs):
 
 
 class Application:
-    """A copy of the example, whose service listens on all addresses of its host."""
+    """A copy of the example, whose service listens on all addresses of its host.
 
-    def __init__(self, fleet):
+    Whoever causes a mishap of a node holds the lock `node_mishap` until that node has recovered.
+    """
+
+    def __init__(self, fleet, node_mishap):
         self._fleet = fleet
+        self._node_mishap = node_mishap
         self._folder = shutil.copytree(EXAMPLES / "backoffice", fleet.folder / "application")
         self._releases = itertools.count()
         self._file = self._folder / "app.toml"
@@ -226,4 +230,7 @@ class Application:
             print(errors.decode(), end="")
             return command.returncode
 
-        await until(lambda: asyncio.to_thread(apply), lambda code: code == 0, seconds=PATIENCE)
+        if await asyncio.to_thread(apply) != 0:
+            # The update of two replicas on a fixed port needs a third node, or it is rolled back again.
+            async with self._node_mishap:
+                await until(lambda: asyncio.to_thread(apply), lambda code: code == 0, seconds=PATIENCE)

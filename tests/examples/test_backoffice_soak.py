@@ -56,7 +56,8 @@ class Soak:
         self.nodes = Nodes(fleet, hosts, stack)
         stack.callback(fleet.close)
         fleet.env["WW_PEERS"] = " ".join(self.nodes.addresses)
-        self.application = Application(fleet)
+        self._node_mishap = asyncio.Lock()
+        self.application = Application(fleet, self._node_mishap)
         self.workers = Workers(fleet.env, stack, self.database)
         self.clients = Clients(fleet.env, stack, self.customers, self.api)
         self.client_count = client_count
@@ -99,10 +100,11 @@ class Soak:
         }
 
     async def cause(self, kind, event, number, seconds):
-        print(f"{time.strftime('%X')} {kind} {number}: {event.__name__}, {seconds} s")
-        await event(number, seconds)
-        if kind == "node":
-            await self.nodes.recover()
+        async with self._node_mishap if kind == "node" else contextlib.nullcontext():
+            print(f"{time.strftime('%X')} {kind} {number}: {event.__name__}, {seconds} s")
+            await event(number, seconds)
+            if kind == "node":
+                await self.nodes.recover()
         self.happened[f"{kind} {event.__name__}"] += 1
 
     async def approve(self, client):
