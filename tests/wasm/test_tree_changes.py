@@ -96,6 +96,22 @@ def test_saved_files_equal_the_tree_after_random_changes_and_restarts(seed):
             tree, opened = copy, [3]
 
 
+def test_restored_files_keep_their_inodes_and_share_none_with_a_mount_that_their_release_lacked():
+    old = new_tree()
+    for name in "abcdefgh":
+        add_initial_file(old, name, b"x")
+    tree = FileTree(StorageSpace(), lambda _more: True)
+    tree.mount("usr/lib/python/dev", DEVICES)
+    tree.mount("usr/cache", tree.new_folder(StorageSpace(is_cache=True)))
+    for _ in range(3):
+        tree.mount("usr/share", DEVICES)
+    tree.mount("tmp", tree.new_folder(StorageSpace()))
+    tree.restore(old.saved_files())
+    paths = [*"abcdefgh", ".", "tmp", "usr", "usr/cache", "usr/lib", "usr/lib/python"]
+    assert len({tree.stat_at(3, 0, path).number for path in paths}) == len(paths)
+    assert contents(tree)["a"] == contents(old)["a"]
+
+
 def test_only_the_written_chunk_is_sent_and_temporary_files_leave_no_trace():
     tree = new_tree()
     add_initial_file(tree, "large", bytes(10 * CHUNK_BYTES))

@@ -127,7 +127,7 @@ class FileTree(TreeLocks):
 
     __slots__ = (
         *("_next", "_storage", "_top", "changed", "has_data_files", "lock", "pipes", "places"),
-        *("_above_grants", "_grants", "_saved", "_standard", "roots", "user"),
+        *("_above_grants", "_grants", "_mount_folders", "_saved", "_standard", "roots", "user"),
     )
     device = IN_MEMORY_DEVICE
 
@@ -144,6 +144,7 @@ class FileTree(TreeLocks):
         self._standard: dict[str, Node | None] = {}  # with its parent, if that was made for it
         self._grants: Sequence[str] = ()
         self._above_grants: dict[Node, None] = {}  # each folder comes after its parent
+        self._mount_folders: list[Node] = []
         self._saved: FilesBuilder | None = None
         self._open[_ROOT_FD] = OpenFile(self._top, [])
 
@@ -161,6 +162,7 @@ class FileTree(TreeLocks):
         """Create an empty folder that belongs to the given `StorageSpace`, to be passed to `mount`."""
         folder = self._storage.new_node(space, abi.FILETYPE_DIRECTORY)
         folder.names = 1
+        self._mount_folders.append(folder)
         return folder
 
     def mount(self, path: str, node: Node) -> None:
@@ -411,9 +413,12 @@ class FileTree(TreeLocks):
         storage.inodes += bool(inputs)  # the highest may be that of a copy
         for inode, names in inputs.items():
             self._restore_input(names, is_next_inode_free=inode + 1 not in nodes)
-        for opened in self._open.values():
-            if not opened.node.names:  # a restored file may have its number
-                opened.node.inode = storage.inodes = storage.inodes + 1
+        # A restored file may have the number of a node that stays: another release has other mounts.
+        restored = {node.inode for node in times}
+        renumbered = [folder for folder in self._mount_folders if folder.inode in restored]
+        renumbered += [opened.node for opened in self._open.values() if not opened.node.names]
+        for node in renumbered:
+            node.inode = storage.inodes = storage.inodes + 1
         if unreachable := saved.nodes.keys() - nodes.keys() - {UNLINKED}:  # nothing would ever remove them
             saved = saved.branch().followed_by(
                 {inode: each for inode, each in saved.nodes.items() if inode not in unreachable}
