@@ -82,7 +82,9 @@ async def test_idle_daemon_thread_does_not_keep_a_sandbox_awake(sandbox):
 
 
 @pytest.mark.nightly
-async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox):
+async def test_forced_pause_keeps_the_files_of_code_that_never_yields(sandbox, monkeypatch):
+    # The product's value. The tests' own would make the snippet compute for 30 seconds.
+    monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 1.0)
     async with sandbox() as (box, _, keeper):
         await box.save()
         running = await start_snippet(box, "x = 2; sum(range(10**12))")
