@@ -26,6 +26,7 @@ from test_installed_modules import (  # noqa: F401 - fixtures
     unpack,
 )
 from test_installing import index  # noqa: F401 - a fixture
+from test_real_pip import needs_shell
 from tiny_wheels import make_wheel
 from waiting import until
 
@@ -237,6 +238,7 @@ async def test_forks_and_saved_sessions_have_linked_and_unlinked_modules(node, m
 
 @pytest.mark.parametrize(("policy", "keep"), [(TENANT, None), (CONFINED, "ada")], ids=["process", "confined"])
 @pytest.mark.usefixtures("shapes")
+@needs_shell
 async def test_remote_agent_imports_in_the_cell_that_installs(tmp_path, policy, keep):
     async with tenant_cluster(tmp_path, ada=policy) as cluster:
         ada = await cluster.login("ada")
@@ -482,6 +484,7 @@ async def test_upgrade_of_an_imported_package_keeps_the_old_one_whole_and_says_s
         assert (await session.run("import shapes.more._area")).ok
 
 
+@needs_shell
 async def test_native_module_of_an_upgrade_stays_out_of_an_imported_pure_package(node, index, module):
     make_wheel(index, "shapes", "1", files={"shapes/__init__.py": ""})
     make_wheel(index, "shapes", "2", files={"shapes/__init__.py": "", LIBRARY: module}, tag=TAG)
