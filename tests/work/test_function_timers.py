@@ -315,6 +315,14 @@ async def test_question_is_listed_only_until_its_timeout(rig, monkeypatch):
 
 
 @pytest.mark.slow
+async def test_listing_reads_no_deadlines_while_nobody_is_asked(rig, monkeypatch):
+    await rig.start(WAITS.format(first="pass", wait="asyncio.wait_for(expect(), 3600)"))
+    await until(lambda: rig.functions.state("f"), lambda state: state.asks)
+    monkeypatch.delattr(function_questions, "read_all_deadlines")
+    assert await FunctionQuestions(lambda: rig.records).list() == []
+
+
+@pytest.mark.slow
 async def test_answer_after_the_execution_timeout_is_refused(rig, monkeypatch):
     await rig.start(WAITS.format(first="pass", wait="expect()"), execution_timeout=3600)
     assert not await answer_after(7200, rig, monkeypatch)

@@ -28,6 +28,7 @@ from wetware.work.core.functions import (
     parse_wait_number,
 )
 from wetware.work.core.records import RecordKey, ignoring_damage
+from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -107,11 +108,14 @@ async def _read_deadlines(store: Store, name: str, function: Function) -> WaitDe
 async def read_all_deadlines(store: Store) -> dict[str, WaitDeadlines]:
     """Return the deadlines of all functions of an account that have some, by `NAME/ID`."""
     suffix = f"/{DEADLINES_KEY}"
-    return {
-        item.key.removeprefix(EARLY_ANSWER_PREFIX).removesuffix(suffix): _decode_deadlines(item.value)
-        async for item in store.items(EARLY_ANSWER_PREFIX)
-        if item.key.endswith(suffix)
-    }
+    pacer = Pacer()
+    found = {}
+    async for item in store.items(EARLY_ANSWER_PREFIX):
+        if item.key.endswith(suffix):
+            await pacer.before(item.value, item.version)
+            name = item.key.removeprefix(EARLY_ANSWER_PREFIX).removesuffix(suffix)
+            found[name] = _decode_deadlines(item.value)
+    return found
 
 
 def _decode_deadlines(content: bytes) -> WaitDeadlines:

@@ -143,8 +143,7 @@ class FunctionQuestions:
                 continue
             own = store.narrowed(functions_prefix(account))
             answered = {item.key.removeprefix(ANSWER_PREFIX) async for item in own.items(ANSWER_PREFIX)}
-            # The deadlines of a question that is asked meanwhile are missing, but `store_answer` checks them.
-            all_deadlines = await read_all_deadlines(own)
+            all_deadlines = None
             async for item in own.items(FUNCTION_PREFIX):
                 await pacer.before(item.value, item.version)
                 place = RecordKey(
@@ -156,6 +155,12 @@ class FunctionQuestions:
                 except LocalError:  # it is damaged, or from a later version
                     continue
                 waits = [wait for wait in waits if wait.to and f"{place.key}/{wait.number}" not in answered]
+                if not waits:
+                    continue
+                if all_deadlines is None:
+                    # This also fetches the account's early answers, so it waits for the first question. The
+                    # deadlines of a question that is asked meanwhile are missing; `store_answer` checks them.
+                    all_deadlines = await read_all_deadlines(own)
                 deadlines = all_deadlines.get(f"{place.key}/{function.instance_id}", WaitDeadlines())
                 for wait in waits:
                     if not deadlines.is_too_late(function, wait.number, time.time()):
