@@ -346,8 +346,8 @@ class _Child:
                     raise _error_for_failed_child(code, said, allowance) from None
         except TimeoutError:
             raise CompileLimitError(
-                f"compiling the program took longer than {allowance.seconds:g} seconds; raise the limit "
-                "(--compile-time), or strip the program",
+                f"compiling the program took longer than {allowance.seconds:g} seconds; try again when the "
+                "node's machine is less busy, raise the limit (--compile-time), or strip the program",
                 limit="compile-seconds",
                 used=allowance.seconds,
                 allowed=allowance.seconds,
