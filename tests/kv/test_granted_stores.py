@@ -75,6 +75,15 @@ async def test_revocation_on_the_clients_node_ends_only_the_stores_granted_throu
 
 
 @pytest.mark.slow
+async def test_node_keeps_only_the_beginning_of_a_reported_revocations_reason(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
+        there, here = await cluster.login("ada", 0), await cluster.login("ada", 1)
+        granted = await remade(here.node.store.capability, there)
+        cluster.nodes[1].guests.revoke(here.id, "#" * 1500)
+        assert (await until(lambda: refusal_of(granted))).count("#") == 500
+
+
+@pytest.mark.slow
 async def test_revocation_reaches_a_node_that_was_unreachable_at_first(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
         there, here = await cluster.login("ada", 0), await cluster.login("ada", 1)
