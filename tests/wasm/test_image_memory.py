@@ -4,12 +4,19 @@ import os
 import random
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
 
 from wetware.wasm.memory import dirty_pages
 from wetware.wasm.memory.dirty_pages import PAGE_BYTES, DirtyPageScanner
-from wetware.wasm.runtime.image_memory import ImageMemory, MemoryCopy, MemoryImage
+from wetware.wasm.runtime.image_memory import (
+    MAX_AUXILIARY_MEMORY_BYTES,
+    ImageMemories,
+    ImageMemory,
+    MemoryCopy,
+    MemoryImage,
+)
 from wetware.wasm.unsafe.engine import MemoryRequest
 from wetware.wasm.unsafe.memory import Mapping
 
@@ -133,6 +140,25 @@ def test_snapshot_keeps_a_copy_of_its_pages_only_from_its_second_process_on(imag
 
 
 @pytest.mark.slow
+def test_memories_of_a_snapshot_are_pooled_only_from_its_second_process_on(pages, tmp_path):
+    size = 2 * MAX_AUXILIARY_MEMORY_BYTES
+    (tmp_path / "saved").write_bytes(bytes(size))
+    snapshot = MemoryImage(tmp_path / "saved", lazy=True)
+    program = SimpleNamespace(
+        image_of=lambda _: snapshot, budget=lambda _: SimpleNamespace(memory_bytes=size)
+    )
+    memories = ImageMemories()
+    used = []
+    for _ in range(3):
+        fiber = SimpleNamespace(program=program, limits=SimpleNamespace(memory=size), image_memory=None)
+        used.append(memories.allocate(fiber, MemoryRequest(size, 0, 0)))
+        memories.release(used[-1])
+        memories.reclaim()
+    memories.free_pooled_allocations()
+    assert used[0] is not used[1]
+    assert used[1] is used[2]
+
+
 def test_pools_hold_all_runs_that_the_gate_admits_on_64_cores():
     source = """if True:
         import os

@@ -165,6 +165,11 @@ class MemoryImage:
         self._content = content = self.read()
         return content
 
+    @property
+    def is_reused(self) -> bool:
+        """Whether more starts from it are likely: it is not lazy, or a second process has started from it."""
+        return self._content is not None
+
     def read(self) -> Mapping:
         """Return the bytes for a single use. Raises `OSError` for a lazy image."""
         if self._content is not None:

@@ -8,8 +8,8 @@ Invariants:
 
 1. A process sees the image followed by zeros, and nothing from the memory's previous process.
 2. A memory is reset after its process's exit has been reported (`reclaim`), or at the latest before reuse. If
-   `MAX_POOLED_MEMORIES` or more are in use, none is pooled. A pooled memory has at most `MAX_RESIDENT_BYTES`
-   of private pages.
+   `MAX_POOLED_MEMORIES` or more are in use, none is pooled; nor is the first memory of a lazy image. A pooled
+   memory has at most `MAX_RESIDENT_BYTES` of private pages.
 3. The engine requests three kinds of memories (`is_main_memory`). Only the interpreter's own memory starts
    from an image. The small one that `component/fast_calls.py` adds starts as zeros. So does the engine's
    exception heap, which grows on demand, counts towards the memory limit, and holds no state between calls.
@@ -253,8 +253,10 @@ class ImageMemories(Memories):
             except IndexError:  # another thread was faster
                 return
             dropped: ImageMemory | None = memory
+            # Most saves are resumed once. Pooling their memories would keep two copies of each for nobody.
+            is_wanted = memory.image.is_reused and len(self._used) < MAX_POOLED_MEMORIES
             with contextlib.suppress(OSError):
-                if len(self._used) < MAX_POOLED_MEMORIES and memory.reset(DIRTY_PAGE_SCANNER):
+                if is_wanted and memory.reset(DIRTY_PAGE_SCANNER):
                     with self._lock:
                         self._free.append(memory)
                         full = len(self._free) + len(self._used) > MAX_POOLED_MEMORIES
