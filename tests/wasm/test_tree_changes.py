@@ -112,6 +112,26 @@ def test_restored_files_keep_their_inodes_and_share_none_with_a_mount_that_their
     assert contents(tree)["a"] == contents(old)["a"]
 
 
+@pytest.mark.parametrize("more_mounts", range(12))
+def test_restored_folders_can_be_renamed_whichever_inode_tmp_has_in_this_release(more_mounts):
+    old = new_tree()
+    add_initial_file(old, "tmp/.local/x", b"x")
+    old.link(3, 0, "tmp/.local/x", 3, "tmp/x")
+    old.link(3, 0, "tmp/.local/x", 3, "tmp/y")
+    tree = FileTree(StorageSpace(), lambda _more: True)
+    for _ in range(more_mounts):
+        tree.new_folder(StorageSpace())
+    tree.mount("tmp", tree.new_folder(StorageSpace()))
+    tree.restore(old.saved_files())
+    tree.create_or_remove("path_create_directory", 3, "tmp/.local/a")
+    tree.rename(3, "tmp/.local/a", 3, "tmp/.local/b")
+    assert tree.stat_at(3, 0, "tmp/.local/b")
+    for path in ("tmp/x", "tmp/y"):
+        tree.create_or_remove("path_unlink_file", 3, path)
+    local = tree.get_open_file(tree.roots[1]).node.content[".local"]
+    assert (local.content["x"].folder_inode, local.content["x"].name) == (local.inode, "x")
+
+
 def test_only_the_written_chunk_is_sent_and_temporary_files_leave_no_trace():
     tree = new_tree()
     add_initial_file(tree, "large", bytes(10 * CHUNK_BYTES))

@@ -101,6 +101,19 @@ class ChangedFiles:
                 if self._folders.get(node.inode) is node:
                     del self._folders[node.inode]
 
+    def renumber(self, node: Node, inode: int) -> None:
+        """Give a mount or a removed node another inode. The entries of a folder know it only by that."""
+        old, node.inode = node.inode, inode
+        if not node.is_folder:
+            return
+        for name, each in node.content.items():
+            further = self._further.get(each, set())
+            if (old, name) in further:
+                further.remove((old, name))
+                further.add((inode, name))
+            elif each.space.writable and (each.folder_inode, each.name) == (old, name):  # others are shared
+                each.folder_inode = inode
+
     def is_at_or_below(self, folder: Node, outer: Node) -> bool:
         """Return whether a folder is another, or is inside it. Raises `FileError` if it lies too deep."""
         current: Node | None = folder

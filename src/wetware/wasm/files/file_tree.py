@@ -418,7 +418,8 @@ class FileTree(TreeLocks):
         renumbered = [folder for folder in self._mount_folders if folder.inode in restored]
         renumbered += [opened.node for opened in self._open.values() if not opened.node.names]
         for node in renumbered:
-            node.inode = storage.inodes = storage.inodes + 1
+            storage.inodes += 1
+            self.changed.renumber(node, storage.inodes)
         if unreachable := saved.nodes.keys() - nodes.keys() - {UNLINKED}:  # nothing would ever remove them
             saved = saved.branch().followed_by(
                 {inode: each for inode, each in saved.nodes.items() if inode not in unreachable}
