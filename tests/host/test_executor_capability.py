@@ -10,6 +10,7 @@ from dataclasses import replace
 import pytest
 from compile_bombs import loops_over_many_variables
 from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS
+from waiting import until
 
 from wetware import Limits, Node
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
@@ -19,6 +20,7 @@ from wetware.errors import LocalError
 from wetware.host import executor_capability
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
+from wetware.process.views import subtree
 from wetware.schema.capstore_capnp import CapStore_Server
 from wetware.schema.core_capnp import Executor, MonitorHandler, Session, SpawnRequest
 from wetware.schema.process_capnp import ExitReason, Process_Server
@@ -418,6 +420,18 @@ async def test_block_of_a_process_ends_only_after_its_descendants(world):
     assert world.node.ps() == []
     async with root:  # it has ended already
         pass
+
+
+async def test_block_of_a_process_ends_although_a_descendant_has_no_room_for_a_monitor(world):
+    root, view = await world.root()
+    async with root:
+        child = None
+        for _ in range(8):
+            child = await spawn(view, SLEEP, **({} if child is None else {"parent": child}))
+        *_, (last, _, _) = subtree(root.entry)
+        monitors = [asyncio.create_task(last.what.monitor()) for _ in range(1024)]
+        await until(lambda: len(last.monitors or ()) == 1024)
+    assert len(set(await asyncio.gather(*monitors))) == 1
 
 
 async def test_child_limits_cannot_exceed_parent_limits(world):

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING, Final, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
 from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.steps import Place
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
 from wetware.host.bootstrap import Offer
 from wetware.process.entry import Entry
 from wetware.process.reasons import ExitReason, Limit
@@ -514,11 +515,13 @@ class Process:
 
     async def __aexit__(self, *_error: object) -> None:
         # Children start to end only after their parent, and hold their memory until they have ended.
-        tree = [entry.what for entry, _, _ in subtree(self.entry)]
+        descendants = [entry.what for entry, _, _ in subtree(self.entry) if entry is not self.entry]
         self.kill()
-        for process in tree:
+        await self.monitor()
+        for process in descendants:
             if isinstance(process, Process):
-                await process.monitor()
+                with contextlib.suppress(LimitError):  # guests can take all its monitors; it still ends
+                    await process.monitor()
 
     def __repr__(self) -> str:
         return f"<process {self.pid} {self.name!r} {self.info().state}>"
