@@ -20,6 +20,7 @@ from wetware.base.guest_protocol.function_protocol import (
 from wetware.errors import LocalError
 from wetware.work import answers as stored_answers
 from wetware.work import function_questions
+from wetware.work.core.functions import EARLY_ANSWER_PREFIX, WaitDeadlines
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.node import function_step
 
@@ -320,6 +321,19 @@ async def test_listing_reads_no_deadlines_while_nobody_is_asked(rig, monkeypatch
     await until(lambda: rig.functions.state("f"), lambda state: state.asks)
     monkeypatch.delattr(function_questions, "read_all_deadlines")
     assert await FunctionQuestions(lambda: rig.records).list() == []
+
+
+@pytest.mark.slow
+async def test_listing_decodes_only_the_deadlines_of_functions_that_ask(rig, monkeypatch):
+    await rig.start(WAITS.format(first="pass", wait="approve('ada', 'pay?', timeout='1h')"))
+    questions = FunctionQuestions(lambda: rig.records)
+    await until(questions.list)
+    [own] = await rig.stored(EARLY_ANSWER_PREFIX)
+    await rig.records.put(own.key.replace("/f/", "/nobody/"), b"forged")
+    decoded = []
+    monkeypatch.setattr(WaitDeadlines, "read", lambda content: decoded.append(content) or WaitDeadlines())
+    assert len(await questions.list()) == 1
+    assert set(decoded) == {own.value}
 
 
 @pytest.mark.slow

@@ -28,7 +28,6 @@ from wetware.work.core.functions import (
     parse_wait_number,
 )
 from wetware.work.core.records import RecordKey, ignoring_damage
-from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -37,6 +36,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Transaction
 
 __all__ = [
+    "decode_deadlines",
     "delete_keys_with_prefix",
     "delete_messages",
     "read_all_deadlines",
@@ -102,23 +102,26 @@ async def store_answer(
 async def _read_deadlines(store: Store, name: str, function: Function) -> WaitDeadlines:
     """Return the deadlines of a function's waits. `store` is the prefix of the account's functions."""
     found = await store.get(f"{EARLY_ANSWER_PREFIX}{name}/{function.instance_id}/{DEADLINES_KEY}")
-    return WaitDeadlines() if found is None else _decode_deadlines(found.value)
+    return decode_deadlines(None if found is None else found.value)
 
 
-async def read_all_deadlines(store: Store) -> dict[str, WaitDeadlines]:
-    """Return the deadlines of all functions of an account that have some, by `NAME/ID`."""
+async def read_all_deadlines(store: Store) -> dict[str, bytes]:
+    """Return the records of deadlines of an account's functions, by `NAME/ID`, for `decode_deadlines`.
+
+    They stay encoded, because an account can write records that take many times their size when decoded.
+    """
     suffix = f"/{DEADLINES_KEY}"
-    pacer = Pacer()
-    found = {}
-    async for item in store.items(EARLY_ANSWER_PREFIX):
-        if item.key.endswith(suffix):
-            await pacer.before(item.value, item.version)
-            name = item.key.removeprefix(EARLY_ANSWER_PREFIX).removesuffix(suffix)
-            found[name] = _decode_deadlines(item.value)
-    return found
+    return {
+        item.key.removeprefix(EARLY_ANSWER_PREFIX).removesuffix(suffix): item.value
+        async for item in store.items(EARLY_ANSWER_PREFIX)
+        if item.key.endswith(suffix)
+    }
 
 
-def _decode_deadlines(content: bytes) -> WaitDeadlines:
+def decode_deadlines(content: bytes | None) -> WaitDeadlines:
+    """Return the deadlines in a record. A missing or damaged one has none."""
+    if content is None:
+        return WaitDeadlines()
     with ignoring_damage():
         return WaitDeadlines.read(content)
     return WaitDeadlines()

@@ -15,12 +15,11 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
-from wetware.work.answers import read_all_deadlines, store_answer
+from wetware.work.answers import decode_deadlines, read_all_deadlines, store_answer
 from wetware.work.core.functions import (
     ANSWER_PREFIX,
     FUNCTION_PREFIX,
     Function,
-    WaitDeadlines,
     awaited_answers,
     functions_prefix,
 )
@@ -161,7 +160,9 @@ class FunctionQuestions:
                     # This also fetches the account's early answers, so it waits for the first question. The
                     # deadlines of a question that is asked meanwhile are missing; `store_answer` checks them.
                     all_deadlines = await read_all_deadlines(own)
-                deadlines = all_deadlines.get(f"{place.key}/{function.instance_id}", WaitDeadlines())
+                record = all_deadlines.get(f"{place.key}/{function.instance_id}")
+                await pacer.before(record, item.version)
+                deadlines = decode_deadlines(record)
                 for wait in waits:
                     if not deadlines.is_too_late(function, wait.number, time.time()):
                         yield own, wait
