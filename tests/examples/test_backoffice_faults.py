@@ -16,7 +16,7 @@ import pytest
 from browser import NEEDS_BROWSER, opened
 from guests_fixtures import PYTHON_GUESTS
 from http_client import get
-from node_fleet import EXAMPLES, Fleet
+from node_fleet import EXAMPLES, Fleet, JsonLinesProcess
 from prometheus import DEPLOY, NEEDS_PROMTOOL, promtool, scrape
 
 import wetware
@@ -59,6 +59,9 @@ def cluster(tmp_path, monkeypatch):
             node = fleet.start("--data", str(tmp_path / name), *options)
             node.metrics = f"http://{node.ever('metrics')['address']}"
         fleet.meet(fleet.nodes)
+        # The refund's function starts only once its worker is there.
+        bank = JsonLinesProcess([sys.executable, APPLICATION / "bank.py", tmp_path / "db"], fleet.env)
+        fleet.nodes.append(bank)
         command = [sys.executable, "-m", "wetware", "apply", APPLICATION / "app.toml"]
         fleet.api = subprocess.check_output(command, env=fleet.env, text=True, timeout=400).split()[-1]
         yield fleet
@@ -125,11 +128,13 @@ async def visit(page, name, *texts):
     assert await page.overflow(400) == 0, name
     if folder := os.environ.get("WW_TEST_SCREENSHOTS"):
         await page.pictures(Path(folder), name)
+    # Last, because a phone shows only the titles of the columns by which a list can be sorted.
+    assert await page.overflow(1100) == 0, name
 
 
 @pytest.mark.nightly
 async def test_each_of_five_injected_faults_raises_an_alert_that_links_to_its_cause(cluster):
-    anna, _, chen = cluster.nodes
+    anna, _, chen, _ = cluster.nodes
     before = await scrape_when(anna, lambda found: found.get("wetware_store_voters_reachable") == 3)
     runtime = RuntimeDirectory(cluster.folder / "run")
     async with wetware.connect([anna.address], runtime=runtime, timeout=60) as client:
