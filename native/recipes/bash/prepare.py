@@ -8,7 +8,7 @@ sed 's|@DEBUGGER_START_FILE@|/usr/share/bashdb/bashdb-main.inc|' pathnames.h.in 
 sh support/mkversion.sh -b -S . -s release -d 5.3 -o version.h
 echo 'extern char *signal_names[]; void initialize_signames (void);' > signames.h
 for tool in mksyntax builtins/mkbuiltins; do
-    gcc -w -DCROSS_COMPILING -I. -Iinclude -Ibuiltins $tool.c -o $tool
+    gcc -std=gnu17 -w -DCROSS_COMPILING -I. -Iinclude -Ibuiltins $tool.c -o $tool
 done
 ./mksyntax -o syntax.c
 cd builtins
