@@ -29,7 +29,7 @@ def blas(tmp_path_factory):
     sources = [*SOURCES.glob("*.cpp"), folder / "xerbla.cpp"]
     command = [
         compiler,
-        "-std=c++17",
+        "-std=c++23",
         "-shared",
         "-fPIC",
         "-Wl,-Bsymbolic",
