@@ -11,6 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import builtins
+import inspect
 import sys
 import typing
 from collections.abc import AsyncIterable, ItemsView, Iterable, Mapping
@@ -76,9 +77,24 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
+def _holder_of_annotations(owner: object) -> object:
+    """Return the object whose `__annotations__` apply to `owner`.
+
+    Since Python 3.14, a wrapper that is no function, such as that of `lru_cache`, gets only `__annotate__`
+    from `update_wrapper`. `get_type_hints` finds no hints on it, so its arguments would go unchecked.
+    """
+
+    def has_its_own(each: object) -> bool:
+        attributes = getattr(each, "__dict__", ())
+        return isinstance(each, type) or "__annotate__" not in attributes or "__annotations__" in attributes
+
+    return inspect.unwrap(owner, stop=has_its_own) if callable(owner) and not has_its_own(owner) else owner
+
+
 def _annotations_of(owner: object) -> Mapping[str, object]:
     if isinstance(owner, type) and sys.version_info < (3, 14):  # the attribute could be that of a base
         return dict(vars(owner).get("__annotations__", {}))
+    owner = _holder_of_annotations(owner)
     try:
         return getattr(owner, "__annotations__", {})
     except NameError:  # since Python 3.14, they are evaluated on first use
@@ -95,7 +111,7 @@ def written_hints(owner: object) -> dict[str, object]:
 def hints_of(owner: object) -> dict[str, object]:
     """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
     with suppress(Exception):
-        return get_type_hints(owner, include_extras=True)
+        return get_type_hints(_holder_of_annotations(owner), include_extras=True)
     found: dict[str, object] = {}
     for base in reversed(getattr(owner, "__mro__", [owner])):
         for name, hint in _annotations_of(base).items():
@@ -246,7 +262,9 @@ def _evaluated(text: str, module: str) -> object:
     names = vars(builtins) | vars(sys.modules.get(module, builtins))
     with suppress(Exception):
         code = compile(text, "<type hint>", "eval")
-        missing = {name: _Unresolved(name, (), {}) for name in code.co_names if name not in names}
+        missing: dict[str, object] = {
+            name: _Unresolved(name, (), {}) for name in code.co_names if name not in names
+        }
         if missing:
             # A guest may lack the source. Without arguments, a name such as `Collection` could be a record's.
             usual = {name for name in typing.__all__ if name == "Any" or f"{name}[" in text}
