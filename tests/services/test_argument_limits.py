@@ -162,7 +162,7 @@ async def test_cancelled_blob_reads_do_not_stay_queued():
     for call in calls:
         call.cancel()
     await reads.run(int)
-    assert len(done) < 10
+    assert not done
 
 
 async def test_shared_fetch_keeps_a_limited_number_of_cancelled_senders(monkeypatch):

@@ -50,8 +50,11 @@ class BatchedThreadRunner:
         try:
             while self._waiting:
                 futures = list(islice(self._waiting, MAX_BATCH_CALLS))
-                outcomes = await asyncio.to_thread(_run_batch, [self._waiting.pop(each) for each in futures])
-                for future, (result, error) in zip(futures, outcomes, strict=True):
+                batch = {each: self._waiting.pop(each) for each in futures}
+                if self._drop_cancelled:  # `run` removes them only once its task has woken
+                    batch = {future: call for future, call in batch.items() if not future.cancelled()}
+                outcomes = await asyncio.to_thread(_run_batch, list(batch.values()))
+                for future, (result, error) in zip(batch, outcomes, strict=True):
                     if future.done():
                         continue
                     if error is None:
