@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: # as for the integration job in tests.yml
-      image: python:3.13-bookworm
+      image: python:3.14-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -45,14 +45,9 @@ jobs:
           apt-get update && apt-get install -y --no-install-recommends
           binaryen chromium etcd-server iproute2 nftables prometheus redis-server
           mariadb-server-core mmdebstrap postgresql qemu-user
-      - if: ${{ !contains(fromJSON('["examples", "cli", "node", "serving"]'), matrix.suite) }} # these packages conflict with the newer Rust below
-        run: apt-get install -y --no-install-recommends cargo libstd-rust-dev-wasm32 lld
-      - if: matrix.suite == 'node' || matrix.suite == 'serving' # Debian 12 has no Rust for components
-        run: >-
+      - run: >-
           curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal -t wasm32-wasip1 -t wasm32-wasip2
           && echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
-      - if: matrix.suite == 'examples' || matrix.suite == 'cli'
-        run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
       - if: matrix.suite == 'cli'
         uses: actions/checkout@v4
         with:
@@ -85,7 +80,7 @@ jobs:
           # shellcheck disable=SC2046 # one argument per package
           apt-get install --yes rustup $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
-      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
+      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
       - run: python3 make.py data all
       - run: python3 make.py slow native posix sandbox
 

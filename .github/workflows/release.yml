@@ -41,7 +41,7 @@ jobs:
           python-version: "3.14"
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch perl pkg-config
       - run: python3 make.py release engine
-      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
+      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
       - run: python3 make.py data all -- --portable
       - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
       - uses: actions/upload-artifact@v4
@@ -70,7 +70,7 @@ jobs:
     needs: source
     strategy:
       matrix:
-        python: [cp311-cp311, cp312-cp312, cp313-cp313, cp314-cp314]
+        python: [cp311-cp311, cp312-cp312, cp313-cp313, cp314-cp314, cp315-cp315]
         machine: [x86_64, aarch64]
     runs-on: ${{ matrix.machine == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     container: quay.io/pypa/manylinux_2_28_${{ matrix.machine }}
@@ -102,7 +102,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - uses: actions/download-artifact@v4
         with: {path: dist, merge-multiple: true}
       - run: python3 make.py release image node-image

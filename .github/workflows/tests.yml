@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -43,7 +43,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: python3 make.py docs
       - uses: actions/upload-artifact@v4
         with:
@@ -57,7 +57,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: python3 make.py compiled
       - run: python3 make.py compiled -- --integration
       - if: always()
@@ -71,7 +71,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14"]
+        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     # Debian has chromium as a plain package, and network namespaces need root and these privileges.
@@ -89,7 +89,9 @@ jobs:
           go-version: stable
           cache: false
       - run: apt-get update && apt-get install -y --no-install-recommends chromium etcd-server iproute2 nftables nginx postgresql redis-server
-      - run: .ci/rust-toolchain build/rust && echo "$PWD/build/rust/bin" >> "$GITHUB_PATH"
+      - run: >-
+          curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal -t wasm32-wasip1 -t wasm32-wasip2
+          && echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
       - run: python3 make.py integration
       - if: always()
         uses: actions/upload-artifact@v4

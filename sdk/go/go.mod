@@ -1,5 +1,6 @@
 module ww
 
+// Go refuses to build a module that names an older version than a dependency, so this one cannot be raised.
 go 1.21
 
 require capnproto.org/go/capnp/v3 v3.1.0-alpha.1

@@ -37,8 +37,8 @@ def wstd():
     libraries = run("rustc", "--print", "target-libdir", *target, cwd=folder).stdout.strip()
     if not libraries or not any(Path(libraries).glob("libstd-*.rlib")):
         pytest.skip("Rust lacks the target wasm32-wasip2")
-    if int((version := run("rustc", "--version", cwd=folder).stdout).split(".")[1]) < 91:
-        pytest.skip(f"wstd needs Rust 1.91, not {version.strip()}")
+    if int((version := run("rustc", "--version", cwd=folder).stdout).split(".")[1]) < 100:
+        pytest.skip(f"needs Rust 1.100, not {version.strip()}")
     if (fetched := run("cargo", "fetch", "--locked", *target, cwd=folder)).returncode:
         pytest.skip(f"cargo cannot fetch wstd: {fetched.stderr[-300:]}")
     built = CHEAP_BUILD["CARGO_TARGET_DIR"]

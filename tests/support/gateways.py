@@ -40,10 +40,10 @@ def client_environment(name, *requirements):
 
 
 def node_project(name, *packages):
-    """Return a folder with these npm packages. It is built once. Skips the test without Node 22."""
+    """Return a folder with these npm packages. It is built once. Skips the test without Node 26."""
     version = shutil.which("npm") and subprocess.check_output(["node", "--version"], text=True)
-    if not version or int(version[1:].partition(".")[0]) < 22:
-        pytest.skip("needs Node 22 and npm (conda-forge: nodejs)")
+    if not version or int(version[1:].partition(".")[0]) < 26:
+        pytest.skip("needs Node 26 and npm (conda-forge: nodejs)")
     install = ["npm", "install", "--prefix", CLIENTS / name, "--ignore-scripts", "--no-audit", "--no-fund"]
     _build_once(name, packages, [*install, *packages])
     return CLIENTS / name

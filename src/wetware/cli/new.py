@@ -202,11 +202,9 @@ def _sdk_directory(language: str, manifest: str) -> Path:
 
 def _go_mod(name: str, sdk: str) -> str:
     """Return the go.mod for a project that contains a copy of the SDK, with the SDK's requirements."""
-    version = re.search(r"^go .*$", sdk, re.MULTILINE)
     requires = re.findall(r"^(?:require )?\s*(\S+ v\S+(?: // indirect)?)$", sdk, re.MULTILINE)
     lines = "".join(f"\t{each}\n" for each in ["ww v0.0.0", *requires])
-    go = version[0] if version else "go 1.21"
-    return f"module {name}\n\n{go}\n\nrequire (\n{lines})\n\nreplace ww => ./ww\n"
+    return f"module {name}\n\ngo 1.27\n\nrequire (\n{lines})\n\nreplace ww => ./ww\n"
 
 
 def _write(folder: Path, files: dict[str, bytes]) -> None:

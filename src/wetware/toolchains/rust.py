@@ -31,7 +31,9 @@ if TYPE_CHECKING:
 __all__ = ["RustToolchain", "compile_rust", "find_rust", "rust_install_hint", "sdk_problem", "uses_sdk"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
-_MIN_SDK_VERSION: Final = (1, 85)
+_MIN_SDK_VERSION: Final = (1, 100)
+_MIN_VERSION_OF_EARLIER_SDKS: Final = (1, 85)
+"""What a project needs that has a copy of an earlier release's SDK. Cargo checks that of a later one."""
 _SYSTEM_BIN: Final = "/usr/bin"
 _OFFLINE_HINT: Final = "cargo needs to download each crate once: try again when its registry is reachable"
 _HINTS_BY_ERROR_TEXT: Final = {
@@ -99,10 +101,10 @@ def uses_sdk(folder: Path) -> bool:
     return isinstance(dependencies, dict) and "ww" in dependencies
 
 
-def sdk_problem(rust: RustToolchain | None, folder: Path) -> str:
+def sdk_problem(rust: RustToolchain | None, folder: Path, oldest: tuple[int, int] = _MIN_SDK_VERSION) -> str:
     """Return why the installed tools cannot build the SDK, with the remedy, or an empty string."""
     found = rust and re.search(r"rustc (\d+)\.(\d+)", run_compiler([rust.rustc, "--version"], folder))
-    if found and (int(found[1]), int(found[2])) < _MIN_SDK_VERSION:
+    if found and (int(found[1]), int(found[2])) < oldest:
         needed = ".".join(map(str, _MIN_SDK_VERSION))
         return f"{found[0]} is too old for the SDK; install Rust {needed} or newer (https://rustup.rs)"
     try:
@@ -134,13 +136,14 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
 
 def _compile(rust: RustToolchain, source: Path | None, folder: Path, output: Path) -> None:
     if source is not None:
+        # A single file cannot name its edition, and existing ones must keep compiling.
         options = ["--edition", "2021", "-O", "-C", "strip=debuginfo", f"--remap-path-prefix={folder}=."]
         run_compiler([rust.rustc, *options, "--target", rust.target, "-o", str(output), str(source)], folder)
         return
     environment = {"RUSTC": rust.rustc, "CARGO_PROFILE_RELEASE_STRIP": "debuginfo"}
     hidden = {"cargo": os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")}
     if uses_sdk(folder):
-        if problem := sdk_problem(rust, folder):
+        if problem := sdk_problem(rust, folder, oldest=_MIN_VERSION_OF_EARLIER_SDKS):
             raise CommandError(problem)
         environment["CAPNP"] = find_compiler()
         hidden["target"] = str(folder / os.environ.get("CARGO_TARGET_DIR", "target"))  # has the bindings

@@ -1,6 +1,6 @@
 module network
 
-go 1.21
+go 1.27
 
 require (
 	capnproto.org/go/capnp/v3 v3.1.0-alpha.1
