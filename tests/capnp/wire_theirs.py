@@ -3,7 +3,9 @@
 from functools import cache
 from pathlib import Path
 
-import capnp
+import pytest
+
+capnp = pytest.importorskip("capnp", reason="pycapnp is not installed")
 
 # pycapnp aborts the process if one file is loaded through two paths, so all tests use this path for the
 # standard schemas.

@@ -46,7 +46,9 @@ def test_field_check_tells_breaking_changes_from_additions(before_fields, after_
 
 @pytest.mark.parametrize("application", ["api", "ports"])
 def test_routes_of_earlier_versions_still_exist(before, today, application):
-    assert set(before[application]) <= set(today[application])
+    # FastAPI answers HEAD with the route for GET, without listing it.
+    implied = {route.replace("GET ", "HEAD ", 1) for route in today[application]}
+    assert set(before[application]) <= {*today[application], *implied}
 
 
 def test_requests_and_responses_keep_their_fields(before, today):

@@ -111,3 +111,9 @@ async def test_responses_to_generated_requests_match_the_description(gateway, ow
         cwd=tmp_path,
     )
     assert "Tested: 8" in printed
+
+
+async def test_description_of_the_routes_answers_head(gateway):
+    async with gateway.client() as http:
+        answer = await http.head("/openapi.json")
+    assert (answer.status_code, answer.content) == (200, b"")

@@ -99,7 +99,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
     section.tables += [_thread_state_table(threads, names, seconds), _code_location_table(observed, names)]
     late = [delay * 1000 for one in observed for delay in one["late"]]
     if late:
-        rows = [
+        rows: list[list[str | float]] = [
             ["median", median(late)],
             ["99th percentile", percentile(late, 0.99)],
             ["maximum", max(late)],

@@ -345,7 +345,8 @@ def to_dict(struct: StructReader) -> dict[str, Any]:
         DecodeError: the message is corrupt.
         MessageLimitError: the dictionary would be many times as large as the message.
     """
-    return convert_with_traversal_limit(struct, to_plain_value)
+    fields: dict[str, Any] = convert_with_traversal_limit(struct, to_plain_value)
+    return fields
 
 
 def to_plain_value(value: Any) -> Any:

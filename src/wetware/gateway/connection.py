@@ -95,7 +95,7 @@ class _LimitedConnection(HttpToolsProtocol):
         if self._ends_with_connection and self._is_responding:  # a regular close would look like its end
             self.abort()
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         if self.raw_input is not None:
             self.raw_input.feed_data(data)
             return
@@ -109,7 +109,7 @@ class _LimitedConnection(HttpToolsProtocol):
         if self._head_bytes > MAX_HEAD_BYTES:  # the parser buffers headers and trailers without a limit
             self._refuse_head()
 
-    def _parse(self, data: bytes) -> None:
+    def _parse(self, data: bytes | memoryview) -> None:
         """Parse as uvicorn does, but continue after a request that offers an upgrade."""
         self._unset_keepalive_if_required()
         while data:
@@ -154,6 +154,7 @@ class _LimitedConnection(HttpToolsProtocol):
                 self._refuse(HTTPStatus(error.status), error.message)
                 raise
             self.headers[:] = [pair for pair in self.headers if pair[0] != b"host"]
+            self.headers.append((b"host", b""))  # uvicorn insists on exactly one
             self.wants_websocket = False
         self._stop_timer()
         super().on_headers_complete()

@@ -34,7 +34,8 @@ ALL_EXTRAS: Final = {
     "science": Extra("scipy and scikit-learn in the sandbox"),
     "crypto": Extra("cryptography, bcrypt and LangGraph's serializers in the sandbox"),
     "gateway": Extra(
-        "ww gateway", ("fastapi>=0.168,<1", "mcp>=2.4,<3", "python-multipart>=0.0.22", "uvicorn>=0.58,<0.59")
+        "ww gateway",
+        ("fastapi>=0.171,<1", "mcp>=2.4,<3", "python-multipart>=0.0.22", "uvicorn>=0.59.1,<0.60"),
     ),
     "mcp": Extra("ww mcp", ("mcp>=2,<3",)),
     "etcd": Extra("a key-value store in etcd", ("aetcd>=1.0,<2",)),

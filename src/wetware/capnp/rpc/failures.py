@@ -39,8 +39,8 @@ class FailureLog:
         frame = error.__traceback__
         while frame is not None and frame.tb_next is not None:
             frame = frame.tb_next
-        place = (None, 0) if frame is None else (frame.tb_frame.f_code, frame.tb_lineno)
-        counts, kind = self._counts, (what, type(error), *place)
+        code, line = (None, 0) if frame is None else (frame.tb_frame.f_code, frame.tb_lineno)
+        counts, kind = self._counts, (what, type(error), code, line)
         count = counts.get(kind, 0) + 1
         if count == 1 and len(counts) >= MAX_FAILURE_KINDS:
             del counts[next(iter(counts))]

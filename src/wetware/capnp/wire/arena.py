@@ -134,7 +134,7 @@ class Arena:
             if low == 0 and 0 <= path[0] < pointers:
                 low, high = unpack_pointer(self.segment, 2 * WORD_BYTES + ((data + path[0]) << 3))
                 if low == 3:
-                    return high
+                    return high  # type: ignore[no-any-return]  # `struct` has unpacked an integer
         return capability_index(self, path)
 
     def charge_traversal(self, _segment: Segment, _pointer: int, words: int, *, empty: bool = False) -> None:  # noqa: ARG002 - the reader's signature

@@ -263,7 +263,8 @@ def show(*, name: str, wait: bool, **options: Any) -> Result:
         table = FunctionTable([state])
         listed: Any = table.to_json()["functions"]
         stdout, stderr = await functions.output(name) or ("", "")
-        fields, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
+        fields: dict[str, object] = {**listed[0], "value": None, "value_repr": "", "files": []}
+        value = ""
         if (result := await functions.result(name)) is not None:
             stdout, stderr = result.stdout, result.stderr
             value = result.value_repr or ("" if plain_field(result) is None else repr(plain_field(result)))

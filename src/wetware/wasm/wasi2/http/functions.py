@@ -35,12 +35,13 @@ def _handler(resource: str, name: str) -> Handler:
     return lambda _caller, target: get(target)
 
 
+_METHOD_HANDLERS: Final[dict[str, Handler]] = {
+    f"[method]{resource}.{name}": _handler(resource, name)
+    for resource, methods in HTTP_METHODS.items()
+    for name in methods
+}
 _HANDLERS: Final[dict[str, Handler]] = {
-    **{
-        f"[method]{resource}.{name}": _handler(resource, name)
-        for resource, methods in HTTP_METHODS.items()
-        for name in methods
-    },
+    **_METHOD_HANDLERS,
     "http-error-code": lambda _caller, error: error.code if isinstance(error, HttpError) else None,
     "[constructor]fields": Fields,
     "[constructor]outgoing-request": lambda caller, fields: OutgoingMessage(caller, fields, "request"),
