@@ -69,11 +69,7 @@ def _naming_its_limit(fork: Attempt) -> Attempt:
     return handler
 
 
-HANDLERS: Final[dict[str, Attempt]] = {
-    **descriptors.HANDLERS,
-    **paths.HANDLERS,
-    **processes.HANDLERS,
-    **{name: _naming_its_limit(processes.HANDLERS[name]) for name in ("proc_fork", "proc_vfork")},
+_OWN_HANDLERS: Final[dict[str, Attempt]] = {
     "args_get": lambda call, *results: write_strings(call.memory, call.process.argv, *results),
     "args_sizes_get": lambda call, *results: write_sizes(call.memory, call.process.argv, *results),
     "environ_get": lambda call, *results: write_strings(call.memory, call.process.env, *results),
@@ -83,6 +79,13 @@ HANDLERS: Final[dict[str, Attempt]] = {
     "proc_raise": lambda call, signal: proc_raise(call.fiber, signal),
     "random_get": lambda call, *buffer: random_get(call.fiber, *buffer),
     "sched_yield": lambda call: sched_yield(call.fiber),
+}
+HANDLERS: Final[dict[str, Attempt]] = {
+    **descriptors.HANDLERS,
+    **paths.HANDLERS,
+    **processes.HANDLERS,
+    **{name: _naming_its_limit(processes.HANDLERS[name]) for name in ("proc_fork", "proc_vfork")},
+    **_OWN_HANDLERS,
 }
 
 

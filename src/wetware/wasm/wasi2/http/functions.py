@@ -40,8 +40,7 @@ _METHOD_HANDLERS: Final[dict[str, Handler]] = {
     for resource, methods in HTTP_METHODS.items()
     for name in methods
 }
-_HANDLERS: Final[dict[str, Handler]] = {
-    **_METHOD_HANDLERS,
+_OTHER_HANDLERS: Final[dict[str, Handler]] = {
     "http-error-code": lambda _caller, error: error.code if isinstance(error, HttpError) else None,
     "[constructor]fields": Fields,
     "[constructor]outgoing-request": lambda caller, fields: OutgoingMessage(caller, fields, "request"),
@@ -54,6 +53,7 @@ _HANDLERS: Final[dict[str, Handler]] = {
     "[static]incoming-body.finish": lambda _caller, body: body,
     "[static]outgoing-body.finish": _handler("outgoing-body", "finish"),
 }
+_HANDLERS: Final = _METHOD_HANDLERS | _OTHER_HANDLERS
 
 TYPES_FUNCTIONS: Final = {name: ComponentFunction(each, inline=True) for name, each in _HANDLERS.items()}
 CLIENT_FUNCTIONS: Final = {"handle": ComponentFunction(send_request)}
