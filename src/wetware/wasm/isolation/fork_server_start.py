@@ -79,6 +79,6 @@ def starting_ahead() -> Iterator[None]:
         yield
     finally:
         if (unused := _ahead.pop(parent, None)) is not None:
-            unused.socket.close()
             unused.helper.kill()
+            unused.socket.close()
             unused.helper.join()
