@@ -261,7 +261,7 @@ def test_modules_import_from_a_flat_output_folder(schemas, monkeypatch):
 def test_missing_generated_dependency_is_named_in_the_error(schemas):
     schemas.write("two.capnp", "struct Two {}")
     schemas.generate({"one.capnp": 'struct One { t @0 :import "two.capnp".Two; }'})
-    pytest.importorskip("capnp")  # pycapnp installs an import hook for schema files
+    pytest.importorskip("capnp.lib")  # pycapnp installs an import hook for schema files
     with pytest.raises(SchemaError, match=r"imports two.capnp, but its module two_capnp was not found"):
         importlib.import_module("one_capnp")
 

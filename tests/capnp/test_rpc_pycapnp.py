@@ -12,15 +12,16 @@ from pathlib import Path
 import pytest
 from waiting import until
 
-capnp = pytest.importorskip("capnp", reason="pycapnp is not installed")
+pytest.importorskip("capnp.lib", reason="pycapnp is not installed")
 
-import lab_pycapnp  # noqa: E402 - only where pycapnp is
-from lab import Lab, as_echo, burst_beyond_the_window, tables  # noqa: E402
-from lab_capnp import Counter, Echo  # noqa: E402
+import lab_pycapnp
+from lab import Lab, as_echo, burst_beyond_the_window, tables
+from lab_capnp import Counter, Echo
 
-from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError  # noqa: E402
-from wetware.capnp.rpc.stream import drained  # noqa: E402
-from wetware.capnp.rpc.vat import Vat, local  # noqa: E402
+import capnp
+from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, UnimplementedError
+from wetware.capnp.rpc.stream import drained
+from wetware.capnp.rpc.vat import Vat, local
 
 theirs = lab_pycapnp.lab
 

@@ -5,7 +5,9 @@ from pathlib import Path
 
 import pytest
 
-capnp = pytest.importorskip("capnp", reason="pycapnp is not installed")
+pytest.importorskip("capnp.lib", reason="pycapnp is not installed")  # `capnp` alone would find this folder
+
+import capnp
 
 # pycapnp aborts the process if one file is loaded through two paths, so all tests use this path for the
 # standard schemas.

@@ -202,7 +202,8 @@ class _ProgramFinder(FileFinder):
         for file in (f"{base}/__init__.py", f"{base}.py"):
             if file in program.files:
                 path = f"{program.root}/{file}"
-                return spec_from_file_location(fullname, path, loader=_ProgramLoader(fullname, path, program))
+                loader = _ProgramLoader(fullname, path, program)
+                return spec_from_file_location(fullname, path, loader=loader)  # type: ignore[arg-type, unused-ignore]  # 3.15's stubs want `load_module`
         return None
 
 

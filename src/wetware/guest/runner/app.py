@@ -449,7 +449,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         module = ModuleType("__mp_main__" if serve else "__main__")
         loader = _loaded_programs[0]
         module.__file__ = loader._display_path(loader.main)  # noqa: SLF001 - its own file
-        module.__loader__ = loader
+        module.__loader__ = loader  # type: ignore[assignment, unused-ignore]  # 3.15's stubs want `load_module`
         sys.modules["__main__"] = sys.modules[module.__name__] = module
         program = [module]  # `_run_main` pops it, so that no reference remains at exit
         del module
