@@ -80,7 +80,7 @@ jobs:
           # shellcheck disable=SC2046 # one argument per package
           apt-get install --yes rustup $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
-      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
+      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
       - run: python3 make.py data all
       - run: python3 make.py slow native posix sandbox
 

@@ -41,7 +41,7 @@ jobs:
           python-version: "3.14"
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch perl pkg-config
       - run: python3 make.py release engine
-      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
+      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
       - run: python3 make.py data all -- --portable
       - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
       - uses: actions/upload-artifact@v4

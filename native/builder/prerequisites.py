@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from builder.recipe import Recipe
 
-RUST_VERSION = "1.100"
+RUST_VERSION = "1.93"
 """Earlier versions unwind with Emscripten's JavaScript."""
 
 

@@ -54,13 +54,13 @@ def test_check_passes_once_everything_is_installed(workspace, tmp_path):
     prerequisites.check_prerequisites(list(read_recipes().values()), workspace)
 
 
-@pytest.mark.parametrize(("version", "library"), [("1.99.0", "."), ("1.100.1", "missing")])
+@pytest.mark.parametrize(("version", "library"), [("1.92.0", "."), ("1.93.1", "missing")])
 def test_old_rust_or_its_missing_target_is_reported(workspace, tmp_path, version, library):
     script = f'case $1 in --version) echo rustc {version};; *) echo "{tmp_path / library}";; esac'
     for name in ("cargo", "rustc"):
         program(tmp_path / "PATH" / name, script)
     with pytest.raises(
-        BuildError, match=r"rustup toolchain install 1\.100 --target wasm32-unknown-emscripten"
+        BuildError, match=r"rustup toolchain install 1\.93 --target wasm32-unknown-emscripten"
     ):
         prerequisites.check_prerequisites([read_recipes()["bcrypt"]], workspace)
 
