@@ -236,6 +236,8 @@ class _LimitedConnection(HttpToolsProtocol):
             self.wants_websocket
         ):  # even if it is declined, frames may follow, which must not count as requests
             cycle.keep_alive = False
+        elif self._declined is not None:  # uvicorn would close, because its own parser skips such a body
+            cycle.keep_alive = cycle.scope["http_version"] != "1.0" and self.parser.should_keep_alive()
         if cycle.scope["http_version"] == "1.0":
             self._unchunked = UnchunkedResponse(cycle)
         cycle.transport = cast("asyncio.Transport", _WithClose(self.transport, self._close_after_body))
