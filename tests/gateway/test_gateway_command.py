@@ -95,7 +95,8 @@ def test_operator_sets_a_secret_for_a_token_and_all_processes_log_its_account(
             list(pool.map(lambda _: httpx2.get(f"{gateway.url}/v1/ping", **options), range(40)))
     lines = [json.loads(each) for each in log.read_text().splitlines()]
     assert [each["account"] for each in lines if each["route"] == "/v1/ping"] == [made["account"]] * 40
-    assert b"change --access-log" in fleet.ww("gateway", "--access-log", tmp_path / "a/b", code=1).stderr
+    refused = fleet.ww("gateway", "--access-log", tmp_path / "a/b", "--listen", "127.0.0.1:0", code=1)
+    assert b"change --access-log" in refused.stderr
 
 
 def test_embedded_node_allows_a_template_256_descriptors(fleet, tmp_path):
@@ -131,7 +132,8 @@ def test_installable_applies_only_to_the_built_in_templates_of_the_embedded_node
         }
     assert b"for the embedded node" in fleet.ww("gateway", "--installable", "*", "--cluster", code=2).stderr
     assert b"for the embedded node" in fleet.ww("gateway", "--public-ports", "--cluster", code=2).stderr
-    assert b"invalid requirement" in fleet.ww("gateway", "--installable", "./a.whl", code=1).stderr
+    refused = fleet.ww("gateway", "--installable", "./a.whl", "--listen", "127.0.0.1:0", code=1)
+    assert b"invalid requirement" in refused.stderr
 
 
 @pytest.mark.nightly
