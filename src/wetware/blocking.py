@@ -261,21 +261,24 @@ class _BackgroundNode:
                 self.loop.call_soon_threadsafe(callback)
 
 
-_lock = threading.Lock()
+_lock = threading.RLock()
+"""Guards the start of the node. On Python 3.14, an interrupt at the start of a `with` can leave it held, so
+the interrupted thread must be able to take it again, and no call needs it once the node exists."""
 _background: _BackgroundNode | None = None
 
 
 def _get_background_node() -> _BackgroundNode:
     global _background  # noqa: PLW0603 - one node per program
-    with _lock:
-        if _background is None or _background.pid != os.getpid():
-            _background = _BackgroundNode()
-        if _background.closed:
-            raise ClosedError(
-                "wetware.run cannot be used after its node has shut down at exit: register your atexit "
-                "handler after `import wetware`"
-            )
-        return _background
+    if _background is None or _background.pid != os.getpid():
+        with _lock:
+            if _background is None or _background.pid != os.getpid():
+                _background = _BackgroundNode()
+    if _background.closed:
+        raise ClosedError(
+            "wetware.run cannot be used after its node has shut down at exit: register your atexit "
+            "handler after `import wetware`"
+        )
+    return _background
 
 
 def close() -> None:
