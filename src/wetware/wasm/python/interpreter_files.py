@@ -14,6 +14,7 @@ from __future__ import annotations
 import json
 import os
 import tempfile
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -66,7 +67,8 @@ SUFFIXES: Final = (".wasm", ".image", ".json")
 
 def write_atomically(path: Path, content: bytes | bytearray) -> None:
     """Write a file atomically, so that other processes never see it incomplete."""
-    with tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False) as file:
+    # The file's own `with` would warn of an unclosed file, if a full disk makes closing it fail.
+    with closing(tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False)) as file:
         try:
             file.write(content)
             file.flush()
