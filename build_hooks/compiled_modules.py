@@ -17,8 +17,7 @@ Rules:
 4. mypyc trusts mypy's narrowing: after an attribute is compared with None, it keeps the narrowed type for the
    rest of the function, even if a call changes it. Read it into a variable, or test it in another function.
 5. Nothing is written into `src/`.
-6. mypyc does not support weak references to native classes. `_add_weak_references` enables them for classes
-   that declare an attribute `_weakrefs`.
+6. A native class supports weak references only if it and its bases are marked for that (`base/native.py`).
 """
 
 from __future__ import annotations
@@ -26,7 +25,6 @@ from __future__ import annotations
 import argparse
 import hashlib
 import os
-import re
 import shutil
 import sys
 from importlib import metadata
@@ -147,34 +145,6 @@ COLD CPy_AttributeError(const char *, const char *, const char *, const char *, 
 """Code that leads to these functions is placed separately, so the hot code uses less CPU cache."""
 
 
-def _add_weak_references(folder: Path) -> None:
-    """Make native classes store weak references in their `_weakrefs` attribute, like `__weakref__`.
-
-    Raises `SystemExit` if the generated C code has an unexpected form; the modules are then not compiled.
-    """
-    field = "__weakrefs"
-    # Python owns the list, so the garbage collector must not visit it, and only deallocation clears it.
-    ends = f"if (self->{field} && Py_REFCNT(self) == 0) PyObject_ClearWeakRefs((PyObject *)self);"
-    header = "".join(file.read_text() for file in folder.rglob("*.h"))
-    structs = re.findall(r"typedef struct \{([^}]*)\} (\w+);", header)
-    kinds = [name for content, name in structs if f"*{field};" in content]
-    visits = clears = places = 0
-    for file in folder.rglob("*.c"):
-        text = file.read_text()
-        visits += text.count(f"Py_VISIT(self->{field});")
-        clears += text.count(f"Py_CLEAR(self->{field});")
-        text = text.replace(f"Py_VISIT(self->{field});", "").replace(f"Py_CLEAR(self->{field});", ends)
-        text = re.sub(r'\{"_weakrefs",\s*\(getter\)\w+, \(setter\)\w+,\s*NULL, NULL\},', "", text)
-        for kind in kinds:
-            size = f".tp_basicsize = sizeof({kind}),"
-            places += text.count(size)
-            text = text.replace(size, f"{size} .tp_weaklistoffset = offsetof({kind}, {field}),")
-        file.write_text(text)
-    found = (visits, clears, places)
-    if not kinds or found != (len(kinds), 2 * len(kinds), len(kinds)):
-        raise SystemExit(f"no weak references for {len(kinds)} classes: mypyc writes other C code {found}")
-
-
 def build(target: Path, *, optimization: str = "2") -> list[Path]:
     """Copy the package into `target`, compile its modules, and return the compiled files.
 
@@ -203,7 +173,6 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
             target_dir="c",
             separate=[(others, GROUP), (raft, f"{GROUP}_raft")],
         )
-        _add_weak_references(Path("c"))
         Path("c", "errors.h").write_text(_ERRORS)
         for extension in extensions:
             extension.extra_compile_args.extend(_FLAGS)

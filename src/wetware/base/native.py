@@ -4,8 +4,8 @@
 - `serializable=True`: instances can be copied and pickled, like those of a Python class. A class with an
   `__init__` also needs the option above, or mypyc does not call `__init__`.
 - `native_class=False`: an ordinary class of which only the methods are compiled. For frozen dataclasses.
-
-A native class supports weak references if it declares an attribute `_weakrefs`.
+- `weakrefs=True`: instances of the class and its subclasses support weak references. It belongs on the
+  topmost native class.
 """
 
 from __future__ import annotations

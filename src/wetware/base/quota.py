@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
+from wetware.base.native import mypyc_attr
 from wetware.errors import LimitError
 
 if TYPE_CHECKING:
@@ -17,6 +18,7 @@ MAX_ACCOUNTS: Final = 1024
 """The number of tracked accounts at which idle ones are dropped. The total usage is always bounded."""
 
 
+@mypyc_attr(weakrefs=True)
 class Quota:
     """The resource usage and limits of an account or a whole node, for each kind of resource.
 
@@ -26,8 +28,6 @@ class Quota:
     """
 
     __slots__ = ("__weakref__", "_limits", "_parent", "used")
-
-    _weakrefs: object
 
     def __init__(self, limits: Mapping[str, int], within: Quota | None = None) -> None:
         self._limits = limits

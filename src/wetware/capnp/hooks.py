@@ -83,7 +83,7 @@ class Content(Protocol):
         ...
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
+@mypyc_attr(allow_interpreted_subclasses=True, weakrefs=True)
 class Answer:
     """The results of one call, which may not have arrived yet."""
 
@@ -112,7 +112,7 @@ class Answer:
         raise NotImplementedError
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
+@mypyc_attr(allow_interpreted_subclasses=True, weakrefs=True)
 class Hook:
     """The low-level interface of a capability, to which calls are sent."""
 

@@ -25,6 +25,7 @@ import threading
 import weakref
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.native import mypyc_attr
 from wetware.capnp import client, hooks
 from wetware.capnp.pending import set_inline_waiter
 from wetware.capnp.rpc.core.agenda import CallbackQueue
@@ -49,6 +50,7 @@ _enter: Final = asyncio.tasks._enter_task  # noqa: SLF001 - documented for exten
 _leave: Final = asyncio.tasks._leave_task  # noqa: SLF001 - documented for extensions
 
 
+@mypyc_attr(weakrefs=True)
 class Runner:
     """Runs the call handlers of all local objects on one event loop.
 
@@ -71,8 +73,6 @@ class Runner:
         "loop",
         "turns",
     )
-
-    _weakrefs: object
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop

@@ -63,7 +63,6 @@ class Cap(hooks.Hook):
 
     __slots__ = ("__weakref__",)
 
-    _weakrefs: object
     target: Cap | None = None
     connection: Connection | None = None
 
@@ -107,8 +106,6 @@ class Answer(hooks.Answer):
     """
 
     __slots__ = ("__weakref__", "_followers", "_inner", "_listeners", "_pipes", "content", "done", "failure")
-
-    _weakrefs: object
 
     def __init__(self) -> None:
         self.content: Content | None = None
