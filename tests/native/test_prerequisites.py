@@ -92,4 +92,4 @@ def test_every_source_and_tool_is_pinned_and_outlasts_the_mirrors():
     assert [each for each in sources if len(each.sha256) != 64] == []
     assert [each for each in sources if each.debian and len(each.snapshot) != 40] == []
     tools = [*BASE_TOOLS, MESON, *(each for recipe in recipes for each in recipe.tools)]
-    assert [each for each in tools if not re.fullmatch(r"[\w-]+==[\w.]+", each)] == []
+    assert [each for each in tools if not re.fullmatch(r"[\w-]+==[\w.]+(; python_version .*)?", each)] == []
