@@ -16,6 +16,7 @@ PRETEND = """
 import asyncio, ctypes, json, shutil, ssl, subprocess, sys, sysconfig, tempfile, uuid, zoneinfo
 import click, click.testing
 sysconfig.get_config_vars()
+asyncio.new_event_loop().close()  # since Python 3.14, the first loop chooses the kind of all
 sys.platform = sys.argv.pop(1)
 find = ctypes.CDLL.__getitem__
 ctypes.CDLL.__getitem__ = lambda library, name: find(library, name.replace("mremap", "missing_mremap"))

@@ -63,7 +63,7 @@ async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
 @pytest.mark.slow
 async def test_compile_deadline_is_configurable():
     async with Node(cache=False, load_seconds=0.5) as node:
-        with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds; raise the limit"):
+        with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds; .* raise the limit"):
             await node.load(BOMB)
 
 
