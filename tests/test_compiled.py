@@ -42,6 +42,8 @@ def test_compiled_dataclasses_are_marked_so_that_they_can_be_pickled(module):
             frozen = any("frozen=True" in mark for mark in marks)
             needed = "mypyc_attr(native_class=False)" if frozen else "mypyc_attr(serializable=True)"
             assert needed in marks, f"{module}: {node.name} needs @{needed}"
+            if any("slots=True" in mark for mark in marks):  # Python 3.14 could not import it
+                assert "@property" not in ast.unparse(node), f"{module}: {node.name} cannot have slots"
         elif any("serializable" in mark for mark in marks):
             assert any("allow_interpreted_subclasses" in mark for mark in marks), (
                 f"{module}: {node.name} would be made without a call of __init__"

@@ -18,7 +18,7 @@ Tested by test_core_quorum and test_core_membership in tests/raft/.
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING
 
 from wetware.base.native import mypyc_attr
@@ -65,7 +65,7 @@ class InapplicableChangeError(ConfChangeError):
 
 
 @mypyc_attr(native_class=False)
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)  # with slots, Python 3.14 fails on the compiled property
 class Membership:
     """The members of a group, as sets of ids. The fields are described in `ConfState`.
 
@@ -77,6 +77,11 @@ class Membership:
     learners: frozenset[int] = frozenset()
     learners_next: frozenset[int] = frozenset()
     auto_leave: bool = False
+
+    def __setstate__(self, state: list[object] | dict[str, object]) -> None:
+        """Load a pickle. One of 0.4.0 or earlier, in which the class had slots, has only the values."""
+        names = [each.name for each in fields(self)]
+        vars(self).update(state if isinstance(state, dict) else zip(names, state, strict=True))
 
     @property
     def joint(self) -> bool:
