@@ -145,6 +145,19 @@ COLD CPy_AttributeError(const char *, const char *, const char *, const char *, 
 """Code that leads to these functions is placed separately, so the hot code uses less CPU cache."""
 
 
+def _write_corrected_runtime(source: Path, folder: Path) -> None:
+    """Copy the file of mypyc's runtime that passes an exception on to an awaited object, with a correction.
+
+    It calls `throw` with three arguments, which is deprecated since Python 3.12. So each cancellation would
+    warn, and with `-W error` it would raise that warning instead of `CancelledError`.
+    """
+    text = (source / "misc_ops.c").read_text()
+    folder.mkdir(exist_ok=True)
+    (folder / "misc_ops.c").write_text(
+        text.replace("(_m, type, value, traceback, NULL)", "(_m, value, NULL)")
+    )
+
+
 def build(target: Path, *, optimization: str = "2") -> list[Path]:
     """Copy the package into `target`, compile its modules, and return the compiled files.
 
@@ -159,7 +172,7 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
     before = Path.cwd()
     os.chdir(target)  # mypyc derives module names from relative paths
     try:
-        from mypyc.build import mypycify
+        from mypyc.build import include_dir, mypycify
         from setuptools import Distribution
 
         options = ["--config-file=", "--explicit-package-bases", "--follow-imports=silent"]
@@ -174,7 +187,9 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
             separate=[(others, GROUP), (raft, f"{GROUP}_raft")],
         )
         Path("c", "errors.h").write_text(_ERRORS)
+        _write_corrected_runtime(Path(include_dir()), Path("c", "corrected"))
         for extension in extensions:
+            extension.include_dirs.insert(0, "c/corrected")
             extension.extra_compile_args.extend(_FLAGS)
         command = Distribution({"name": "wetware", "ext_modules": extensions}).get_command_obj("build_ext")
         command.build_lib, command.build_temp = ".", "objects"
