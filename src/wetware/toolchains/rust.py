@@ -87,9 +87,7 @@ def rust_install_hint() -> str:
     """Return instructions for installing the missing toolchain."""
     if shutil.which("rustup"):
         return "rustup target add wasm32-wasip1"
-    debian = "apt install cargo libstd-rust-dev-wasm32 lld, as root"
-    other = "install Rust (https://rustup.rs), then: rustup target add wasm32-wasip1"
-    return f"{debian}; or {other}" if shutil.which("apt") else other
+    return "install Rust (https://rustup.rs), then: rustup target add wasm32-wasip1"
 
 
 def uses_sdk(folder: Path) -> bool:
