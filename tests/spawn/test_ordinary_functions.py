@@ -6,10 +6,12 @@ import sys
 import typing
 from decimal import Decimal
 
+import pydantic
 import pytest
 from typed_samples import Colour, Order
 
 from wetware import Proxy, exported, leash
+from wetware.agents.tool_signatures import ToolSignature
 from wetware.base.typed_values.stand_ins import Row
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
@@ -128,6 +130,60 @@ async def test_caller_cannot_set_what_a_decorator_supplies(function):
     for args, named in [((5,), {"session": "other"}), ((5, "other"), {}), (("five",), {})]:
         with pytest.raises(TypeError):
             await call(*args, **named)
+
+
+def annotated_by_hand(function, **annotations):
+    @functools.wraps(function)
+    def call(number):
+        return function(number)
+
+    call.__annotations__ = annotations
+    return call
+
+
+def passing_on(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        return function(*args, **kwargs)
+
+    return call
+
+
+def of_text(number: str):
+    return number
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        passing_on(annotated_by_hand(of_text, number=int)),
+        functools.lru_cache(annotated_by_hand(of_text, number=int)),
+        annotated_by_hand(functools.lru_cache(of_text), number=int),
+    ],
+)
+async def test_outermost_annotations_of_a_wrapped_function_are_checked(function):
+    assert await client(function)(5) == 5
+    with pytest.raises(TypeError):
+        await client(function)("five")
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are lazy since Python 3.14")
+@pytest.mark.parametrize("wrap", [lambda tool: tool, passing_on, functools.partial])
+async def test_undefined_name_in_a_lazy_annotation_disables_no_check(wrap):
+    class User(pydantic.BaseModel):
+        is_admin: bool = pydantic.Field(default=False, exclude=True)
+
+    def tool(user: User, session: Undefined = None):  # noqa: F821
+        return user
+
+    def double(number: int) -> Undefined:  # noqa: F821
+        return 2 * number
+
+    with pytest.raises(TypeError, match="user must be a mapping with the keys"):
+        ToolSignature("tool", wrap(tool)).check_hidden_fields([{"is_admin": True}], {})
+    assert await client(wrap(double))(2) == 4
+    with pytest.raises(TypeError):
+        await client(wrap(double))("two")
 
 
 async def test_default_that_a_decorator_replaces_stays_open_with_a_warning(caplog):

@@ -6,9 +6,9 @@ A capability needs no such check, because `spawn/calls/typed.py` builds its reco
 from __future__ import annotations
 
 import dataclasses
-import inspect
 from typing import TYPE_CHECKING
 
+from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import is_root_model
 
 if TYPE_CHECKING:
@@ -64,4 +64,4 @@ def unexpected_keywords(tool: object, function: object, given: Mapping[str, obje
     # An injected field may have an alias, and pydantic would drop a misspelt keyword in silence.
     if fields - shown or (hasattr(schema, "model_fields") and not is_open):
         return further
-    return further & inspect.signature(function).parameters.keys() if callable(function) else further
+    return further & signature_of(function).parameters.keys() if callable(function) else further

@@ -9,6 +9,7 @@ import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
 from wetware.agents.hidden_arguments import check_fields
+from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import (
     conversion_of,
     declared_as,
@@ -203,7 +204,7 @@ def _declaration_of(tool: Any) -> tuple[object, inspect.Signature]:
     """Return the function that declares a tool's parameters, and its signature."""
     inner = inspect.unwrap(tool)
     if hasattr(inner, "inputs") and hasattr(inner, "forward"):  # smolagents, whose decorator adds a `self`
-        signature = inspect.signature(inner.forward)
+        signature = signature_of(inner.forward)
         parameters = [each for each in signature.parameters.values() if each.name != "self"]
         return inner.forward, signature.replace(parameters=parameters)
     return inner if inspect.isroutine(inner) else type(inner).__call__, open_signature(tool)

@@ -12,6 +12,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.turns import READ_ONLY_MARK
+from wetware.base.values.annotations import signature_of
 from wetware.base.zip_archive import zip_archive
 from wetware.durable_actors.handle import RESERVED_METHODS
 from wetware.errors import LocalError
@@ -37,7 +38,7 @@ def check_durable(kind: object) -> type:
     checked = checked_class(kind)
     name = checked.__name__
     try:
-        inspect.signature(checked).bind()
+        signature_of(checked).bind()
     except TypeError as error:
         raise LocalError(
             f"the constructor of {name} needs arguments ({error}), but it runs before each call: give it "

@@ -25,6 +25,7 @@ from wetware.base.keyword_arguments import delay_seconds
 from wetware.base.typed_values.calls import encode_typed_call
 from wetware.base.typed_values.packing import pack
 from wetware.base.values import plain_data
+from wetware.base.values.annotations import signature_of
 from wetware.errors import LocalError
 from wetware.guest.host_objects import GrantedObject
 from wetware.guest.session import granted
@@ -187,7 +188,7 @@ def _check_signature(
 ) -> None:
     if name.startswith("_") or not callable(getattr(type(turn.actor), name, None)):
         raise RefusedEffectError(f"cannot send to {name!r}: this class has no public method of that name")
-    signature = inspect.signature(getattr(turn.actor, name))
+    signature = signature_of(getattr(turn.actor, name))
     try:
         for option in options:
             if option in signature.parameters and option not in signature.bind_partial(*args).arguments:

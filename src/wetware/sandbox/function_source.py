@@ -21,6 +21,7 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import conversion_of, hints_of, mentions
 from wetware.errors import LocalError
 from wetware.spawn.calls.typed import is_sent_converted
@@ -51,7 +52,7 @@ def source_with_call(
     """
     source = source_of(function, [argument, *given], typed=typed)
     try:
-        inspect.signature(function).bind(None)
+        signature_of(function).bind(None)
     except TypeError:
         raise LocalError(
             f"{function.__name__} is called with one argument, the {argument}: give it one parameter, "

@@ -15,13 +15,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import inspect
 import logging
 import sys
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, Self, cast
 
 from wetware.base.keyword_arguments import check_names, to_seconds
+from wetware.base.values.annotations import signature_of
 from wetware.base.versions import OutdatedNodesError
 from wetware.base.zip_archive import zip_archive
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -266,7 +266,7 @@ def _check_arguments(
     except TypeError as error:
         raise TypeError(f"{error}; {remedy}") from None
     try:
-        signature = inspect.signature(kind)
+        signature = signature_of(kind)
     except (ValueError, NameError):  # a built-in class, or a type hint that cannot be resolved
         return
     try:

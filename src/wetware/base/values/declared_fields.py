@@ -33,6 +33,8 @@ from typing import (
     get_type_hints,
 )
 
+from wetware.base.values.annotations import annotations_of, holder_of_annotations, signature_of
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
@@ -77,44 +79,19 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
-def _holder_of_annotations(owner: object) -> object:
-    """Return the object whose `__annotations__` apply to `owner`.
-
-    Since Python 3.14, a wrapper that is no function, such as that of `lru_cache`, gets only `__annotate__`
-    from `update_wrapper`. `get_type_hints` finds no hints on it, so its arguments would go unchecked.
-    """
-
-    def has_its_own(each: object) -> bool:
-        attributes = getattr(each, "__dict__", ())
-        return isinstance(each, type) or "__annotate__" not in attributes or "__annotations__" in attributes
-
-    return inspect.unwrap(owner, stop=has_its_own) if callable(owner) and not has_its_own(owner) else owner
-
-
-def _annotations_of(owner: object) -> Mapping[str, object]:
-    if isinstance(owner, type) and sys.version_info < (3, 14):  # the attribute could be that of a base
-        return dict(vars(owner).get("__annotations__", {}))
-    owner = _holder_of_annotations(owner)
-    try:
-        return getattr(owner, "__annotations__", {})
-    except NameError:  # since Python 3.14, they are evaluated on first use
-        library = __import__("annotationlib")
-        return dict(library.get_annotations(owner, format=library.Format.FORWARDREF))
-
-
 def written_hints(owner: object) -> dict[str, object]:
     """Return the annotations of a function, or of a class and its bases, without resolving them."""
     bases = reversed(getattr(owner, "__mro__", [owner]))
-    return {name: hint for base in bases for name, hint in _annotations_of(base).items()}
+    return {name: hint for base in bases for name, hint in annotations_of(base).items()}
 
 
 def hints_of(owner: object) -> dict[str, object]:
     """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
     with suppress(Exception):
-        return get_type_hints(_holder_of_annotations(owner), include_extras=True)
+        return get_type_hints(holder_of_annotations(owner), include_extras=True)
     found: dict[str, object] = {}
     for base in reversed(getattr(owner, "__mro__", [owner])):
-        for name, hint in _annotations_of(base).items():
+        for name, hint in annotations_of(base).items():
             found.pop(name, None)  # a base's hint may be wider
             with suppress(Exception):
                 single = SimpleNamespace(__annotations__={name: hint})
@@ -238,7 +215,6 @@ class _Unresolved(type):
 def _guarded_imports(module: str) -> dict[str, object]:
     """Return what a module imports under `if TYPE_CHECKING`, if that is loaded already."""
     import ast  # most guests never get here
-    import inspect
     from importlib.util import resolve_name
 
     found: dict[str, object] = {}
@@ -319,9 +295,9 @@ def _field_hint(hint: object, name: str, written: object) -> _Hint:
     """Return a field's hint, with the arguments of its generic class, also those fixed by a subclass."""
     kind = class_of(hint)
     module = kind.__module__
-    if name not in _annotations_of(kind) or issubclass(kind, dict):  # a `TypedDict` copies those of its bases
+    if name not in annotations_of(kind) or issubclass(kind, dict):  # a `TypedDict` copies those of its bases
         for base in vars(kind).get("__orig_bases__", kind.__bases__):
-            if any(name in _annotations_of(each) for each in getattr(class_of(base), "__mro__", ())):
+            if any(name in annotations_of(each) for each in getattr(class_of(base), "__mro__", ())):
                 written, module = _field_hint(base, name, written)
                 break
     return specialised(written, hint), module
@@ -394,9 +370,7 @@ def declared_for(
 @lru_cache(256)
 def _requirements(kind: type) -> tuple[set[str], dict[str, tuple[object, ...]]]:
     """Return the sent fields of a record that have no default, and the choices of its `Literal` fields."""
-    import inspect  # most guests never get here
-
-    needed = {name for name, each in inspect.signature(kind).parameters.items() if each.default is each.empty}
+    needed = {name for name, each in signature_of(kind).parameters.items() if each.default is each.empty}
     fields = sent_fields(kind).items()
     choices = {name: get_args(hint) for name, (_, hint) in fields if get_origin(hint) is Literal}
     return {name for name, (key, _) in fields if needed & {name, key}}, choices

@@ -14,6 +14,8 @@ from functools import lru_cache
 from tokenize import TokenError
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.values.annotations import signature_of
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from types import CodeType, FunctionType
@@ -34,7 +36,7 @@ class _Supplied(NamedTuple):
 
 def open_signature(function: Callable[..., object]) -> inspect.Signature:
     """Return the signature with which a function or a method is called."""
-    signature = inspect.signature(function)
+    signature = signature_of(function)
     wrapper = _wrapper_of(function)
     if wrapper is None:
         return signature
@@ -48,7 +50,7 @@ def supplied_names(function: object) -> set[str]:
     """Return the parameters that `open_signature` leaves out."""
     if callable(function) and _wrapper_of(function) is not None:
         with suppress(TypeError, ValueError):  # a tool needs no signature
-            return inspect.signature(function).parameters.keys() - open_signature(function).parameters.keys()
+            return signature_of(function).parameters.keys() - open_signature(function).parameters.keys()
     return set()
 
 
@@ -72,7 +74,7 @@ def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
     inner = open_signature(vars(wrapper)["__wrapped__"]).parameters
     if not inspect.isfunction(wrapper):  # such as `lru_cache`, which passes its arguments on
         return list(inner.values())
-    own = inspect.signature(wrapper, follow_wrapped=False).parameters
+    own = signature_of(wrapper, follow_wrapped=False).parameters
     if own.keys() < inner.keys() and not any(each.kind in _VARIADIC for each in own.values()):
         return list(own.values())
     supplied = _supplied_by(wrapper.__code__, _names_of_inner(wrapper))

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from wetware.base.allowance import UsageLimiter
 from wetware.base.renamed import renamed_keywords
+from wetware.base.values.annotations import signature_of
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LocalError
@@ -169,7 +170,7 @@ def is_blocking_handle(given: object) -> bool:
 
 def _instantiate_without_arguments(kind: type) -> object:
     try:
-        inspect.signature(kind).bind()
+        signature_of(kind).bind()
     except TypeError as error:
         raise LocalError(
             f"cannot create a {kind.__name__} without arguments ({error}): pass an instance"

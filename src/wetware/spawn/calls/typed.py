@@ -31,6 +31,7 @@ from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.base.typed_values.unpacking import Unpacker
+from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import (
     conversion_of,
     declared_for,
@@ -290,9 +291,9 @@ def declaration_of_partial(function: object) -> tuple[inspect.Signature, dict[st
     if (flat := _flattened(function)) is None:
         return None
     try:
-        signature = inspect.signature(_with_open_signature(flat))
+        signature = signature_of(_with_open_signature(flat))
     except ValueError:  # some built-in functions have none
-        return inspect.signature(flat.__call__), {}
+        return signature_of(flat.__call__), {}
     parameters = [each for each in signature.parameters.values() if each.name not in flat.keywords]
     target = flat.func if inspect.isroutine(flat.func) else type(flat.func).__call__
     return signature.replace(parameters=parameters), hints_of(target)
