@@ -8,8 +8,7 @@ from __future__ import annotations
 import dataclasses
 from typing import TYPE_CHECKING
 
-from wetware.base.values.annotations import signature_of
-from wetware.base.values.declared_fields import is_root_model
+from wetware.base.values.declared_fields import is_root_model, signature_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

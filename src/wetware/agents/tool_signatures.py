@@ -9,13 +9,13 @@ import typing
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeGuard
 
 from wetware.agents.hidden_arguments import check_fields
-from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import (
     conversion_of,
     declared_as,
     declared_for,
     hints_of,
     mentions,
+    signature_of,
     written_hints,
 )
 from wetware.spawn.calls.decorated import open_signature

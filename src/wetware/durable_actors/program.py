@@ -12,7 +12,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.turns import READ_ONLY_MARK
-from wetware.base.values.annotations import signature_of
+from wetware.base.values.declared_fields import signature_of
 from wetware.base.zip_archive import zip_archive
 from wetware.durable_actors.handle import RESERVED_METHODS
 from wetware.errors import LocalError

@@ -25,7 +25,7 @@ from wetware.base.keyword_arguments import delay_seconds
 from wetware.base.typed_values.calls import encode_typed_call
 from wetware.base.typed_values.packing import pack
 from wetware.base.values import plain_data
-from wetware.base.values.annotations import signature_of
+from wetware.base.values.declared_fields import signature_of
 from wetware.errors import LocalError
 from wetware.guest.host_objects import GrantedObject
 from wetware.guest.session import granted

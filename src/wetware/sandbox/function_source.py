@@ -21,8 +21,7 @@ from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.values.annotations import signature_of
-from wetware.base.values.declared_fields import conversion_of, hints_of, mentions
+from wetware.base.values.declared_fields import conversion_of, hints_of, mentions, signature_of
 from wetware.errors import LocalError
 from wetware.spawn.calls.typed import is_sent_converted
 from wetware.spawn.sent_source.module_source import global_names

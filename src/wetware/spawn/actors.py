@@ -21,7 +21,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, Self, cast
 
 from wetware.base.keyword_arguments import check_names, to_seconds
-from wetware.base.values.annotations import signature_of
+from wetware.base.values.declared_fields import signature_of
 from wetware.base.versions import OutdatedNodesError
 from wetware.base.zip_archive import zip_archive
 from wetware.capnp.rpc.exceptions import DisconnectedError

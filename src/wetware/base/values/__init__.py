@@ -2,6 +2,5 @@
 
 `plain_values.py` converts an object, such as a date or a record, to plain data. `declared_fields.py` decides
 which of a record's fields may cross. `plain_data.py` encodes and decodes the data, and `plain_steps.py` does
-the same in steps, for large values. `annotations.py` reads the type hints behind those decisions. To keep a
-value's types, see `base/typed_values/`.
+the same in steps, for large values. To keep a value's types, see `base/typed_values/`.
 """

@@ -33,8 +33,6 @@ from typing import (
     get_type_hints,
 )
 
-from wetware.base.values.annotations import annotations_of, holder_of_annotations, signature_of
-
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
@@ -46,6 +44,7 @@ if TYPE_CHECKING:
 __all__ = ["Declared", "HintMismatchError", "conversion_of", "declared_as", "declared_for", "hints_of"]
 __all__ += ["alternatives_of", "class_of", "fields_set", "is_record", "parts_of", "specialised"]
 __all__ += ["is_excluded", "is_root_model", "mentions", "sent_fields", "unaliased", "written_hints"]
+__all__ += ["signature_of"]
 
 _CONVERSIONS: Final = {
     "enum": {"enum.Enum"},
@@ -79,19 +78,66 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
+def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """Like `inspect.signature`, but a lazy annotation that names something undefined stays unresolved."""
+    try:
+        return inspect.signature(function, follow_wrapped=follow_wrapped)
+    except NameError:
+        if sys.version_info >= (3, 14):
+            from annotationlib import Format
+
+            return inspect.signature(
+                function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
+            )
+        else:  # noqa: RET505 - the type checker skips only a branch
+            raise
+
+
+def _holder_of_annotations(owner: object) -> object:
+    """Return `owner`, or what it wraps if `functools.wraps` has given it no annotations.
+
+    Since Python 3.14, `wraps` does not copy them in all cases, which would leave arguments unchecked.
+    """
+    if sys.version_info >= (3, 14) and callable(owner) and not _is_holder(owner):
+        return inspect.unwrap(owner, stop=_is_holder)
+    return owner
+
+
+def _is_holder(owner: object) -> bool:
+    # `__dict__`, because a proxy has any attribute.
+    if isinstance(owner, type) or "__wrapped__" not in getattr(owner, "__dict__", ()):
+        return True
+    try:
+        return bool(getattr(owner, "__annotations__", None))
+    except NameError:
+        return True
+
+
+def _annotations_of(owner: object) -> Mapping[str, object]:
+    """Return the annotations of a function, or of a class without its bases, as they were written."""
+    if isinstance(owner, type) and sys.version_info < (3, 14):  # the attribute could be that of a base
+        return dict(vars(owner).get("__annotations__", {}))
+    owner = _holder_of_annotations(owner)
+    try:
+        return getattr(owner, "__annotations__", {})
+    except NameError:  # since Python 3.14, they are evaluated on first use
+        library = __import__("annotationlib")
+        return dict(library.get_annotations(owner, format=library.Format.FORWARDREF))
+
+
 def written_hints(owner: object) -> dict[str, object]:
     """Return the annotations of a function, or of a class and its bases, without resolving them."""
     bases = reversed(getattr(owner, "__mro__", [owner]))
-    return {name: hint for base in bases for name, hint in annotations_of(base).items()}
+    return {name: hint for base in bases for name, hint in _annotations_of(base).items()}
 
 
 def hints_of(owner: object) -> dict[str, object]:
     """Return the type hints of a class or function, except those that need a `TYPE_CHECKING` import."""
     with suppress(Exception):
-        return get_type_hints(holder_of_annotations(owner), include_extras=True)
+        return get_type_hints(_holder_of_annotations(owner), include_extras=True)
     found: dict[str, object] = {}
     for base in reversed(getattr(owner, "__mro__", [owner])):
-        for name, hint in annotations_of(base).items():
+        for name, hint in _annotations_of(base).items():
             found.pop(name, None)  # a base's hint may be wider
             with suppress(Exception):
                 single = SimpleNamespace(__annotations__={name: hint})
@@ -295,9 +341,9 @@ def _field_hint(hint: object, name: str, written: object) -> _Hint:
     """Return a field's hint, with the arguments of its generic class, also those fixed by a subclass."""
     kind = class_of(hint)
     module = kind.__module__
-    if name not in annotations_of(kind) or issubclass(kind, dict):  # a `TypedDict` copies those of its bases
+    if name not in _annotations_of(kind) or issubclass(kind, dict):  # a `TypedDict` copies those of its bases
         for base in vars(kind).get("__orig_bases__", kind.__bases__):
-            if any(name in annotations_of(each) for each in getattr(class_of(base), "__mro__", ())):
+            if any(name in _annotations_of(each) for each in getattr(class_of(base), "__mro__", ())):
                 written, module = _field_hint(base, name, written)
                 break
     return specialised(written, hint), module

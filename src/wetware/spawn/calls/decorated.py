@@ -14,7 +14,7 @@ from functools import lru_cache
 from tokenize import TokenError
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.values.annotations import signature_of
+from wetware.base.values.declared_fields import signature_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from wetware.base.allowance import UsageLimiter
 from wetware.base.renamed import renamed_keywords
-from wetware.base.values.annotations import signature_of
+from wetware.base.values.declared_fields import signature_of
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 from wetware.errors import LocalError

@@ -31,7 +31,6 @@ from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.scalars import MAX_TEXT_LENGTH, SPLITTERS, full_name, is_bounded
 from wetware.base.typed_values.stand_ins import EnumMember, Record, class_name, unset_keys
 from wetware.base.typed_values.unpacking import Unpacker
-from wetware.base.values.annotations import signature_of
 from wetware.base.values.declared_fields import (
     conversion_of,
     declared_for,
@@ -40,6 +39,7 @@ from wetware.base.values.declared_fields import (
     is_excluded,
     mentions,
     sent_fields,
+    signature_of,
     unaliased,
     written_hints,
 )
