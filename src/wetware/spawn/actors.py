@@ -267,7 +267,7 @@ def _check_arguments(
         raise TypeError(f"{error}; {remedy}") from None
     try:
         signature = signature_of(kind)
-    except (ValueError, NameError):  # a built-in class, or a type hint that cannot be resolved
+    except ValueError:  # a built-in class
         return
     try:
         given = signature.bind_partial(*args, **named).arguments

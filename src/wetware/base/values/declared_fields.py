@@ -11,7 +11,6 @@ Invariants:
 from __future__ import annotations
 
 import builtins
-import inspect
 import sys
 import typing
 from collections.abc import AsyncIterable, ItemsView, Iterable, Mapping
@@ -35,6 +34,7 @@ from typing import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
+    from inspect import Signature
 
     _Hint = tuple[object, str]
     """A type hint, and the module in which its quoted names are looked up."""
@@ -78,8 +78,10 @@ def mentions(hint: object, is_wanted: Callable[[type], bool]) -> bool:
     )
 
 
-def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True) -> inspect.Signature:
+def signature_of(function: Callable[..., object], *, follow_wrapped: bool = True) -> Signature:
     """Like `inspect.signature`, but a lazy annotation that names something undefined stays unresolved."""
+    import inspect  # most guests never get here
+
     try:
         return inspect.signature(function, follow_wrapped=follow_wrapped)
     except NameError:
@@ -99,6 +101,8 @@ def _holder_of_annotations(owner: object) -> object:
     Since Python 3.14, `wraps` does not copy them in all cases, which would leave arguments unchecked.
     """
     if sys.version_info >= (3, 14) and callable(owner) and not _is_holder(owner):
+        import inspect  # most guests never get here
+
         return inspect.unwrap(owner, stop=_is_holder)
     return owner
 
@@ -261,6 +265,7 @@ class _Unresolved(type):
 def _guarded_imports(module: str) -> dict[str, object]:
     """Return what a module imports under `if TYPE_CHECKING`, if that is loaded already."""
     import ast  # most guests never get here
+    import inspect
     from importlib.util import resolve_name
 
     found: dict[str, object] = {}
