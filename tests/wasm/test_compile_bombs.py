@@ -63,7 +63,8 @@ async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
 @pytest.mark.slow
 async def test_compile_deadline_is_configurable():
     async with Node(cache=False, load_seconds=0.5) as node:
-        with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds; .* raise the limit"):
+        message = r"longer than 0\.5 seconds; try again when the node's machine is less busy, raise the limit"
+        with pytest.raises(CompileLimitError, match=message):
             await node.load(BOMB)
 
 
