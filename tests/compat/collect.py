@@ -200,7 +200,7 @@ def signature_text(function, *, bound=False):
     """Return a signature in one line, or None if it is unknown. A renamed keyword is `former>current`."""
     try:
         parameters = list(inspect.signature(function).parameters.values())
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     words, before = [], None
     renamed = getattr(function.__init__ if inspect.isclass(function) else function, "former_keywords", {})
@@ -231,7 +231,7 @@ def instance_attributes(cls):
         found.update((slots,) if isinstance(slots, str) else slots)
         try:
             tree = ast.parse(textwrap.dedent(inspect.getsource(base)))
-        except (OSError, TypeError, SyntaxError):
+        except OSError, TypeError, SyntaxError:
             continue
         for node in ast.walk(tree):
             if not isinstance(node, ast.Attribute) or not isinstance(node.ctx, ast.Store):

@@ -272,7 +272,7 @@ def resources_of(pid):
         used = Counter(memory=memory, descriptors=len(list((folder / "fd").iterdir())))
         for children in folder.glob("task/*/children"):
             used += sum(map(resources_of, children.read_text().split()), Counter())
-    except (OSError, IndexError):  # it has just ended
+    except OSError, IndexError:  # it has just ended
         return Counter()
     return used
 

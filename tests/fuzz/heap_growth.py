@@ -93,7 +93,7 @@ async def measure(spawn, *, marked):
     if is_isolated:
         try:
             found = await with_worker(fiber, grown)
-        except (FileNotFoundError, ProcessLookupError, IndexError):  # the worker is gone, or is a zombie
+        except FileNotFoundError, ProcessLookupError, IndexError:  # the worker is gone, or is a zombie
             return f"{await ended} {errors + await process.stderr.read()}"
     else:
         found = grown - exempt_stack_bytes(fiber), sum(map(charged_bytes, fibers_of(fiber)))

@@ -237,7 +237,7 @@ async def read_response(reader, method):
     parser.send(h11.Request(method=method, target="/", headers=[("host", "a")]))
     try:
         parser.receive_data(await reader.readuntil(b"\r\n\r\n"))
-    except (asyncio.IncompleteReadError, ConnectionResetError):
+    except asyncio.IncompleteReadError, ConnectionResetError:
         return None, {}, b""
     head = parser.next_event()
     body = b""
@@ -315,7 +315,7 @@ async def test_cut_response_of_a_sandbox_never_looks_complete(servers, path, ver
         writer.write(head_of(Case((SIZED,), line=f"POST {path} HTTP/{version}"), servers["port"]) + b"hello")
         try:
             status, _, _ = await read_response(reader, "POST")
-        except (h11.RemoteProtocolError, ConnectionResetError):
+        except h11.RemoteProtocolError, ConnectionResetError:
             status = None
         assert status is None
 

@@ -450,6 +450,6 @@ async def test_mutated_module_is_refused_or_ends_without_an_internal_error(node,
             process = await node.spawn(
                 bytes(bytecode), stdout="null", stderr="null", stdin=b"x", limits=Limits(deadline=1, cpu=0.02)
             )
-        except (LocalError, LimitError):
+        except LocalError, LimitError:
             continue
         assert isinstance(await process.monitor(), NATURAL)

@@ -276,7 +276,7 @@ async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, 
     for program, options in cases:
         try:
             process = await node.spawn(program, **options)
-        except (LocalError, LimitError):
+        except LocalError, LimitError:
             refused += 1
         else:
             await process.wait()

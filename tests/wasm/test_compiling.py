@@ -73,7 +73,7 @@ async def whose(output, processes):
 def gone(pid):
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] in ("Z", "X")
-    except (FileNotFoundError, ProcessLookupError):  # it can be reaped at any moment
+    except FileNotFoundError, ProcessLookupError:  # it can be reaped at any moment
         return True
 
 

@@ -38,7 +38,7 @@ def test_runnability_check_agrees_with_wasmtime(wat_program, name):
             assert list(map(str, given.type(store).params)) == list(map(str, wanted.type.params))
         start = next(e for e in module.exports if e.name == "_start")
         links = not start.type.params
-    except (wasmtime.WasmtimeError, AssertionError, StopIteration):
+    except wasmtime.WasmtimeError, AssertionError, StopIteration:
         links = False
     assert (check_runnable(read_module(binary), PROVIDED_IMPORTS) == []) == links
 

@@ -104,7 +104,7 @@ async def _until_done(function, *arguments, **named):
     while True:
         try:
             return await function(*arguments, **named)
-        except (BrokenError, LimitError):
+        except BrokenError, LimitError:
             await asyncio.sleep(0.1)
 
 

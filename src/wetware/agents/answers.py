@@ -137,7 +137,7 @@ def format_value(result: Result) -> str:
         return encodable(result.value_repr)
     try:
         return repr(value)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         try:
             return repr(printable(value))
         except ValueError:  # the program has lowered `sys.set_int_max_str_digits`

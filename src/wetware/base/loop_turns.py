@@ -55,7 +55,7 @@ class SameIterationCallbacks:
             # A flush that has happened early is cancelled (`capnp/rpc/turns.py`). It is first in the queue.
             first = ready[0]
             return len(ready) - (besides in ready) - bool(first is not besides and first.cancelled())
-        except (RuntimeError, IndexError):  # another thread has changed the queue during the search
+        except RuntimeError, IndexError:  # another thread has changed the queue during the search
             return len(ready)
 
     def run_callback(self, what: Callable[[], object]) -> None:

@@ -32,7 +32,7 @@ def raise_open_file_limit() -> int:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    except (OSError, ValueError):  # some systems allow less than their hard limit
+    except OSError, ValueError:  # some systems allow less than their hard limit
         return soft
     return hard
 

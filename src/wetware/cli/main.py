@@ -58,7 +58,7 @@ def main(arguments: list[str] | None = None) -> None:
             code = exit_code(code)
         sys.stdout.flush()
         sys.stderr.flush()
-    except (OSError, KeyboardInterrupt):
+    except OSError, KeyboardInterrupt:
         code = code or 1  # the reader closed the pipe, so only the exit code can report the error
     # Interpreter finalization would add a tenth to the time of a short run.
     os._exit(code)

@@ -128,7 +128,7 @@ class NodeMetrics:
         try:
             if store.exists:  # a read would create one
                 await asyncio.wait_for(store.get(()), STORE_TIMEOUT_SECONDS)
-        except (WetwareError, TimeoutError):
+        except WetwareError, TimeoutError:
             return False
         return True
 

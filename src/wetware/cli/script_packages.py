@@ -81,7 +81,7 @@ def _script_source(program: Path | bytes) -> bytes | None:
         try:
             with open(program, "rb", opener=open_host_path) as file:
                 return strip_bom(file.read())
-        except (OSError, LocalError):  # loading the file reports the error
+        except OSError, LocalError:  # loading the file reports the error
             return None
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle
 

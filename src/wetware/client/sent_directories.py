@@ -79,7 +79,7 @@ class SentDirectory:
         try:
             blobs = blobs_of(node.session).capability
             answer = await node.ask(blobs.missing(manifest=self.blob.manifest.encode()))
-        except (LocalError, RemoteError):
+        except LocalError, RemoteError:
             return 1.0
         return answer.size / size if size else 0.0
 

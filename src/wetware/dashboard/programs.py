@@ -90,7 +90,7 @@ async def _list_program_leashes(program: str, socket: ControlConnection) -> list
     try:
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
             found = (await socket.leashes.list()).leashes
-    except (WetwareError, TimeoutError):  # the program is exiting, or hangs
+    except WetwareError, TimeoutError:  # the program is exiting, or hangs
         return []
     return [
         {

@@ -243,7 +243,7 @@ class WebUi:
             action = self._parse_action(json.loads(request.body))
         except _HttpError:
             raise
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError, LocalError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError, LocalError:
             raise _HttpError(
                 HTTPStatus.BAD_REQUEST,
                 "the request must specify an action and its subject, such as a process",

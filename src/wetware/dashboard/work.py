@@ -385,7 +385,7 @@ class WorkViews:
         """
         try:
             value = json.loads(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             value = text
         await Functions(self._account_access_for(subject)).answer(address, value)
 
@@ -443,6 +443,6 @@ def _format_value(value: object) -> str:
         text = value if isinstance(value, str) and value else repr(value)
         if len(text) <= MAX_VALUE_LENGTH:
             return text if text is value else pprint.pformat(value, width=100, sort_dicts=False)
-    except (ValueError, RecursionError):  # an integer of thousands of digits, or deep nesting
+    except ValueError, RecursionError:  # an integer of thousands of digits, or deep nesting
         return "(too large to show)"
     return f"{text[:MAX_VALUE_LENGTH]}\n… ({len(text):,} characters in total)"

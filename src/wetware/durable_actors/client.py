@@ -167,7 +167,7 @@ class _Connection:
             nonlocal is_unanswered
             try:
                 return read_response((await actors.call(request=request_fields(next_attempt()))).response)
-            except (BrokenError, ClosedError, asyncio.CancelledError):
+            except BrokenError, ClosedError, asyncio.CancelledError:
                 is_unanswered = True
                 raise
 

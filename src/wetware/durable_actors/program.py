@@ -44,7 +44,7 @@ def check_durable(kind: object) -> type:
             f"the constructor of {name} needs arguments ({error}), but it runs before each call: give it "
             "none, and read the key with `keyed.key()`"
         ) from None
-    except (ValueError, NameError):  # a built-in base, or a type hint that cannot be resolved
+    except ValueError, NameError:  # a built-in base, or a type hint that cannot be resolved
         pass
     has_slots = any(vars(base).get("__slots__") for base in checked.__mro__)
     if has_slots or not checked.__dictoffset__ or issubclass(checked, list | dict | set | tuple | bytearray):

@@ -112,7 +112,7 @@ class Dealer:
     def _accept(self, listener: socket.socket) -> None:
         try:
             self._accepted.append(listener.accept()[0])
-        except (BlockingIOError, ConnectionAbortedError):
+        except BlockingIOError, ConnectionAbortedError:
             return
         except OSError:  # such as a lack of descriptors
             self._pause()

@@ -158,7 +158,7 @@ class Sessions:
         while not self._is_closed:
             try:
                 return await (router.send(reach, accept) if router else reach(""))
-            except (InvalidTokenError, NotPermittedError):
+            except InvalidTokenError, NotPermittedError:
                 raise
             except WetwareError as error:  # the request is not at fault, and its sender may be a stranger
                 if self._problem != str(error):
@@ -217,7 +217,7 @@ class Sessions:
             seconds = RECHECK_SECONDS if reason.error_code == OutcomeUnknownError.error_code else 0
             try:
                 await asyncio.wait_for(self.get(credential, math.inf), seconds)
-            except (WetwareError, TimeoutError):
+            except WetwareError, TimeoutError:
                 return False
         return True
 

@@ -86,7 +86,7 @@ def retry(after: float | str | dt.timedelta, reason: object = "") -> NoReturn:
     """
     try:
         seconds = _to_seconds(after)
-    except (ValueError, AttributeError, OverflowError):
+    except ValueError, AttributeError, OverflowError:
         seconds = math.nan
     if not math.isfinite(seconds):
         raise LocalError(

@@ -294,7 +294,7 @@ def _close_lost_databases(objects: list[Any], restored_inodes: set[int]) -> None
 def _inode_of(path: Any) -> int | None:
     try:
         return os.stat(path).st_ino  # noqa: PTH116 - avoids importing pathlib
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return None
 
 

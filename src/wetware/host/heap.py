@@ -31,7 +31,7 @@ TRIM_DELAY_SECONDS: Final = 10.0
 def _find_malloc_trim() -> Callable[[int], int] | None:
     try:
         trim: Callable[[int], int] = ctypes.CDLL(None).malloc_trim
-    except (AttributeError, OSError, TypeError):
+    except AttributeError, OSError, TypeError:
         return None
     return trim
 

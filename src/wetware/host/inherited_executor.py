@@ -81,7 +81,7 @@ class Inheritances:
             async with asyncio.timeout(seconds):
                 answer = await Inheritable(hook_of(passed)).inherit(token=token)
             return passed if (token, account) in self._waiting else InheritedExecutor(answer.source, children)
-        except (WetwareError, TimeoutError):
+        except WetwareError, TimeoutError:
             return passed
         finally:
             self._waiting.pop((token, account), None)

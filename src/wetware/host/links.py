@@ -349,7 +349,7 @@ class Links:
         reason: ExitReason
         try:
             reason = reason_of((await witness.ended()).reason, name.node)
-        except (BrokenError, ClosedError):
+        except BrokenError, ClosedError:
             reason = NodeLost(name.node)
         except WetwareError as error:
             log.warning("process %s cannot be watched, and counts as lost: %s", name, error)

@@ -235,7 +235,7 @@ class _ProgramSearch:
         try:
             async with asyncio.timeout(self._fetcher.patience):
                 answer = await held.pieces(cid=self._cid.binary, first=0, count=-(-size // PIECE_BYTES))
-        except (TimeoutError, WetwareError):
+        except TimeoutError, WetwareError:
             return b""
         content = bytes(answer.content)
         return content if Cid.of(content) == self._cid else b""

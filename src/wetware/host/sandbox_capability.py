@@ -284,7 +284,7 @@ class _CommandFacade(Command_Server):
             raise LocalError(f"cannot write {len(content)} bytes in one call: send at most {CHUNK_BYTES}")
         try:
             await self._streams.stdin.feed(bytes(content))
-        except (BrokenError, ClosedError):
+        except BrokenError, ClosedError:
             return {"refused": True}
         if last:
             self._streams.stdin.feed_eof()

@@ -104,7 +104,7 @@ class ReplicaDirectory:
                 raise ValueError(header)
             replaced = tuple(fields.get("replaced", "").split())
             return Identity(fields["store"], int(fields["member"]), fields["founder"] == "yes", replaced)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             raise self._damage_error(
                 f"{path} is damaged, or was written by a newer version of wetware"
             ) from None

@@ -51,7 +51,7 @@ class RevocationReports:
             try:
                 member = (await (await self._peers.peering(peer)).store()).member
                 await member.revoked(peer=self._peers.me.text, account=account.binary, reason=reason)
-            except (BrokenError, LimitError):  # it is unreachable or overloaded
+            except BrokenError, LimitError:  # it is unreachable or overloaded
                 unsent.setdefault(account, reason)
                 await asyncio.sleep(retry.wait())
             except WetwareError:  # a node of 0.4 or without a store, which has remade none

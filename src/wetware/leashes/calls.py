@@ -126,7 +126,7 @@ def arguments_by_name(
     """Return what each parameter will get, and the items of `**kwargs`. Empty if the arguments do not fit."""
     try:
         bound = _signature_of(function).bind(*positional, **named)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return {}
     if with_defaults:
         bound.apply_defaults()

@@ -73,7 +73,7 @@ def _is_optional(module: str, archive: zipfile.ZipFile) -> bool:
         if is_source and module.encode() in (source := read_entry(archive, entry)):
             try:
                 guards += _imports_of(module, ast.parse(source), is_guarded=False)
-            except (SyntaxError, ValueError, RecursionError, MemoryError):
+            except SyntaxError, ValueError, RecursionError, MemoryError:
                 return False
             if not all(guards):
                 return False

@@ -64,7 +64,7 @@ class DownloadCache:
             root = private_directory(cache_root() / "downloads", readable=False)
             (folder := root / _digest([account, variables])).mkdir(exist_ok=True)
             os.utime(folder)
-        except (UnsafeDirectoryError, OSError):
+        except UnsafeDirectoryError, OSError:
             return None
         return cls(folder)
 

@@ -203,7 +203,7 @@ def resolve(
             code, said = _pip([*command, *options, *wanted], needed, on_line, stop)
             try:
                 report = json.loads(report_file.read_bytes())
-            except (OSError, ValueError):  # pip has not started, or was killed
+            except OSError, ValueError:  # pip has not started, or was killed
                 report = {}
         if not code:
             notes = [Finding.of(each) for each in report["notes"]]

@@ -159,7 +159,7 @@ class Relay:
                 await self._forward(client, program)
             finally:
                 program.close()
-        except (WetwareError, asyncio.CancelledError):  # the client has gone, or the relay is closed
+        except WetwareError, asyncio.CancelledError:  # the client has gone, or the relay is closed
             client.abort()
         finally:
             client.close()

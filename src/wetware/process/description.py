@@ -180,7 +180,7 @@ def parse_description(text: str) -> ProcessDescription:
     """Decode a node's reply to `Executor.describe`. Raises `RemoteError` if it is invalid."""
     try:
         fields = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = text
     return read_description(fields)
 

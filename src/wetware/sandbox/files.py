@@ -234,7 +234,7 @@ class Files:
         """Return whether a file or directory exists. A link is followed."""
         try:
             await self.stat(path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
         return True
 

@@ -77,7 +77,7 @@ def source_of(function: Callable[..., Any], given: Collection[str] = (), *, type
         raise LocalError(f"{function!r} is not a plain function: define it with `def`, or pass source code")
     try:
         source = inspect.getsource(function)
-    except (OSError, TypeError):
+    except OSError, TypeError:
         raise LocalError(
             f"cannot find the source of {name}: define it in a file, or pass source code"
         ) from None

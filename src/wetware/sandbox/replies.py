@@ -203,7 +203,7 @@ def extracting_reply(output: bytearray, token: str) -> Steps[dict[str, Any] | in
                 files[name] = copy_range(output, end, end + size) if end + size <= arrived else b""
             end += size
             yield 1
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return sys.maxsize
     if arrived < end:
         return end

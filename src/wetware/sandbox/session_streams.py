@@ -97,7 +97,7 @@ class SessionStreams:
         try:
             for piece in request:
                 await self._process.stdin.write(piece)
-        except (BrokenPipeError, RemoteError, BrokenError, ClosedError):
+        except BrokenPipeError, RemoteError, BrokenError, ClosedError:
             await asyncio.wait([self.exit])
 
     # --- replies

@@ -84,7 +84,7 @@ class VolumeIdentities:
         """Return a volume's identity, or "" if it is missing. A mount can change while the node runs."""
         try:
             identity = _identity_of(self.roots[name])
-        except (KeyError, OSError):
+        except KeyError, OSError:
             self.metadata.pop(name, None)
             return ""
         self.metadata[name] = f"{meta_key(name)}={identity}"

@@ -21,7 +21,7 @@ async def probe(site: Site, path: str, seconds: float, host: str = "") -> str:
             status = await _request_status(site, path, host)
     except TimeoutError:
         return f"GET {path} timed out after {seconds:g} s"
-    except (OSError, EOFError, ValueError):
+    except OSError, EOFError, ValueError:
         return f"GET {path} got no response"
     return "" if 200 <= status < 400 else f"GET {path} returned {status}"
 

@@ -185,7 +185,7 @@ class WebSocket:
             elif kind == WINDOW_UPDATE:
                 self._unacknowledged -= LENGTH_FORMAT.unpack(content)[0]
                 self.update_flow_control()
-        except (InvalidResponseError, ProtocolError, ValueError, struct.error):
+        except InvalidResponseError, ProtocolError, ValueError, struct.error:
             if self.worker is not None:
                 self.worker.cancel_request(self)
             self.on_worker_lost(502, "the application sent a malformed response")

@@ -33,7 +33,7 @@ async def last_stderr_lines(process: object) -> str:
         async with asyncio.timeout(TIMEOUT_SECONDS):
             end, _, _ = await process.log(stderr=True, offset=END_OFFSET)
             _, content, _ = await process.log(stderr=True, offset=max(end - MAX_BYTES, 0))
-    except (WetwareError, TimeoutError):
+    except WetwareError, TimeoutError:
         return ""
     lines = content[-MAX_BYTES:].decode(errors="replace").rstrip().splitlines()[-MAX_LINES:]
     return "\n".join("".join(c if c.isprintable() else " " for c in line) for line in lines)

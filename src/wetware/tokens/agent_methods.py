@@ -133,5 +133,5 @@ class AgentMethods:
             if offset < 0 or await blobs.read(cid, size=start) != self._header:
                 return None
             return await blobs.read(cid, offset=start + offset, size=size)
-        except (LocalError, FailedError):  # the CID is invalid, or no node has it for this account
+        except LocalError, FailedError:  # the CID is invalid, or no node has it for this account
             return None

@@ -158,7 +158,7 @@ def parse_rate(given: float | str) -> float:
     count, slash, unit = str(given).partition("/")
     try:
         rate = float(count) / (parse_duration(unit if unit[:1].isdigit() else f"1{unit}") if slash else 1)
-    except (ValueError, ZeroDivisionError):
+    except ValueError, ZeroDivisionError:
         rate = 0.0
     if not 0 < rate < math.inf:
         raise LocalError(f"invalid rate {given!r}: use a number per second, or text such as '10/m'")
@@ -228,7 +228,7 @@ def _warn_about_source(source: str, *, compiles: bool) -> None:
     except SyntaxError as error:
         if not compiles:
             _log.warning("the program has a syntax error in line %s: %s", error.lineno, error.msg)
-    except (ValueError, RecursionError, MemoryError):  # the job reports it
+    except ValueError, RecursionError, MemoryError:  # the job reports it
         pass
     else:
         if last and isinstance(last[0], ast.FunctionDef | ast.AsyncFunctionDef):

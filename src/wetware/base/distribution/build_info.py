@@ -51,7 +51,7 @@ def find_commit(package: Path) -> str:
             timeout=_GIT_TIMEOUT_SECONDS,
             check=True,
         ).stdout
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     head = re.search(rb"(?m)^# branch\.oid ([0-9a-f]{8})", status)
     if head is None:

@@ -44,5 +44,5 @@ def _numbers(folder: Path, *names: str) -> list[int]:
 def _read(path: Path) -> str:
     try:
         return path.read_text(encoding="utf-8")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""

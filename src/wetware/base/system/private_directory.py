@@ -172,7 +172,7 @@ def _system_uids() -> frozenset[int]:
     try:
         known = [line.split() for line in Path("/proc/self/uid_map").read_text(encoding="ascii").splitlines()]
         nobody = int(Path("/proc/sys/kernel/overflowuid").read_text(encoding="ascii"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return frozenset({0})
     everybody = any(int(count) == _FULL_UID_RANGE for _, _, count in known)
     return frozenset({0} if everybody else {0, nobody})

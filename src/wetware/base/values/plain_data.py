@@ -76,7 +76,7 @@ def encode_converted(value: object) -> bytes:
     """Like `encode`, but convert dates, arrays, records and the like (`plain_values.py`)."""
     try:  # the usual case, without the cost of a further call
         return "".join(_encode_json(_to_json_value(value), 0)).encode()
-    except (LocalError, RecursionError, ValueError):
+    except LocalError, RecursionError, ValueError:
         from wetware.base.values.plain_values import to_sendable
     return encode(to_sendable(value))
 

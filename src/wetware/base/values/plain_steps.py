@@ -104,7 +104,7 @@ class _Parser:
         if self._failures < _MAX_FAILURES_PER_WINDOW:
             try:
                 value, end = plain_data.scan(self._window, self._at - self._start)
-            except (StopIteration, ValueError):  # it is longer, or invalid, which its parts will show
+            except StopIteration, ValueError:  # it is longer, or invalid, which its parts will show
                 self._failures += 1
             else:
                 self._at = self._start + end
@@ -221,7 +221,7 @@ def _encoding_of_copy(value: object, check: _Check | None) -> tuple[Steps[bytes]
 
     try:
         BuiltinsPickler(file := io.BytesIO(), 3).dump(value)  # later protocols would let sets pass
-    except (pickle.PicklingError, RecursionError):
+    except pickle.PicklingError, RecursionError:
         return None
     return steps(), file.tell()
 

@@ -159,7 +159,7 @@ def convert_record(
     try:
         kind, _ = declared.fields_of_record(type(record))
         return _keep_sent_fields(record, _dump(record, kind), declared, convert, rebuild)
-    except (AttributeError, TypeError, ValueError):  # their messages could show hidden fields
+    except AttributeError, TypeError, ValueError:  # their messages could show hidden fields
         return record
 
 

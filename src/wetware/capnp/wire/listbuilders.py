@@ -96,7 +96,7 @@ class ScalarListBuilder(ScalarList[T], ListBuilder[T]):
     def _put(self, index: int, value: T) -> None:
         try:
             self._t.pack(self._s, self._o + index * self._step, value)
-        except (struct_error, OverflowError):
+        except struct_error, OverflowError:
             raise refusal(f"an element of {self._t}", value) from None
 
 
@@ -118,7 +118,7 @@ class TextListBuilder(TextList, ListBuilder[str]):
     def _put(self, index: int, value: str) -> None:
         try:
             data = value.encode()
-        except (UnicodeEncodeError, AttributeError):
+        except UnicodeEncodeError, AttributeError:
             raise refusal("an element of List(Text)", value) from None
         put_bytes(self._m, self._s, self._element_pointer_offset(index), data, 1)
 

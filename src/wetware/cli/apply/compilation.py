@@ -77,5 +77,5 @@ async def _check_python(
 def _problem_on_host(files: dict[str, bytes], roots: list[str], *, is_snippet: bool) -> str:
     try:
         return syntax_errors.first_syntax_error(files, roots, is_snippet=is_snippet)
-    except (RecursionError, MemoryError):  # caught only here: in a guest, a low limit could be the cause
+    except RecursionError, MemoryError:  # caught only here: in a guest, a low limit could be the cause
         return "an expression is too long or too deeply nested"

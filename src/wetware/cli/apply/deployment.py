@@ -111,7 +111,7 @@ class Deployment:
                 if stays_isolated:
                     self.changes[call.part].details.append('stays isolated; isolation = "shared" ends that')
                 secrets += [((*declared.path, key), name) for key, name in call.secrets(declared.words)]
-            except (BrokenError, RemoteError):  # not a fault of the file
+            except BrokenError, RemoteError:  # not a fault of the file
                 raise
             except (WetwareError, click.ClickException) as error:
                 application.report(declared.path_of_cause(str(error)), str(error))

@@ -127,7 +127,7 @@ def _parse_since(_ctx: click.Context, _parameter: click.Parameter, text: str | N
         return time.time() - parse_duration(text)
     try:
         return dt.datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise click.BadParameter(
             f"invalid time {text!r}: use a duration such as 10m, or a time such as 2026-01-31T09:30:00Z"
         ) from None

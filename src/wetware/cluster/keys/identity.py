@@ -154,7 +154,7 @@ class PeerId:
                     f"a signature must be {SIGNATURE_BYTES} bytes long, not {len(signature)}"
                 )
             self._verifier.verify(signature, content)
-        except (InvalidSignature, ValueError):
+        except InvalidSignature, ValueError:
             raise SignatureError(f"invalid signature: {self} did not sign this data") from None
 
     def __eq__(self, other: object) -> bool:

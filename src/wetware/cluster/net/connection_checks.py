@@ -104,7 +104,7 @@ def _tcp_socket(connection: Connection) -> socket.socket | None:
 def _tcp_info(sock: socket.socket) -> tuple[int, ...]:
     try:
         return _TCP_INFO.unpack(sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size))
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return ()
 
 

@@ -253,7 +253,7 @@ def _parse_membership_updates(
     for obituary in news.obituaries:
         try:
             deaths.append(read_obituary(bytes(obituary), core))
-        except (EnvelopeError, HeartbeatError):
+        except EnvelopeError, HeartbeatError:
             forged += 1
     found = tuple(death for death in deaths if death is not None)
     return IncomingGossip(sender, MembershipUpdates(tuple(beats), found, news.spread), forged)

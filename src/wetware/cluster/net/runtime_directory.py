@@ -265,7 +265,7 @@ def _read_entry(path: Path) -> Entry | None:
             float(entry["started"]),
             tuple(map(str, entry.get("names", ()))),
         )
-    except (ValueError, TypeError, KeyError, OverflowError, RecursionError, WetwareError):
+    except ValueError, TypeError, KeyError, OverflowError, RecursionError, WetwareError:
         return None
     if not math.isfinite(found.started):
         return None

@@ -212,7 +212,7 @@ class Hosts:
             await sweep_locks(host.records, host.keys, host.known_locks, asyncio.get_running_loop().time())
             if held:
                 await sweep_held_receipts(host.records, host.keys)
-        except (BrokenError, ClosedError):  # the next sweep continues
+        except BrokenError, ClosedError:  # the next sweep continues
             pass
         except (WetwareError, ValueError) as error:
             _log.warning("cannot delete old records of the class %s: %s", host.keys.name, error)

@@ -103,7 +103,7 @@ class Postman:
         while True:
             try:
                 await self._load_and_watch()
-            except (BrokenError, ClosedError, CompactedError):
+            except BrokenError, ClosedError, CompactedError:
                 await asyncio.sleep(RETRY_SECONDS)
 
     async def _load_and_watch(self) -> None:
@@ -179,7 +179,7 @@ class Postman:
             if (item := items.get(letter.record)) is not None and item.version == letter.version:
                 await host.call(_request_for(letter, item.value, revision))
             self._refusals.pop(host.keys, None)
-        except (BrokenError, ClosedError):
+        except BrokenError, ClosedError:
             pass
         except WetwareError as error:
             delay = REFUSED_RETRY_SECONDS

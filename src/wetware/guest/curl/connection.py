@@ -60,7 +60,7 @@ class Connection:
                 self._socket = context.wrap_socket(self._socket, server_hostname=host)
         except TimeoutError:
             raise
-        except (socket.gaierror, UnicodeError):
+        except socket.gaierror, UnicodeError:
             raise CurlError(Exit.RESOLVE, f"Could not resolve host: {host}") from None
         except ssl.SSLError as error:
             raise CurlError(Exit.TLS, f"TLS connect error: {error.args[-1]}") from None

@@ -103,7 +103,7 @@ def _connect(address: object) -> object:
     offered = OfferedDescriptor(Path(address).read_text("latin-1"))  # not a pickle: it may be a job's data
     try:
         requests = _Connection(offered.copy(), readable=False)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise OSError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED), address) from None
     reader, writer = os.pipe()
     back_reader, back_writer = os.pipe()

@@ -83,7 +83,7 @@ def _statement_length(lines: list[str], at: int) -> int:
     try:
         tokens = tokenize.generate_tokens(rest.__next__)
         return next((token.start[0] for token in tokens if token.type == tokenize.NEWLINE), 1)
-    except (tokenize.TokenError, SyntaxError):  # the compiler reports it
+    except tokenize.TokenError, SyntaxError:  # the compiler reports it
         return len(lines) - at
 
 

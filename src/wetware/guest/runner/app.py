@@ -85,7 +85,7 @@ def _compile_directory(root: str, prefix: str) -> dict[str, tuple[bool, bytes]]:
                 text = source.read()
             try:
                 code = compile(text, "/".join(filter(None, parts)) + ".py", "exec", dont_inherit=True)
-            except (SyntaxError, ValueError):  # some library files are deliberately invalid
+            except SyntaxError, ValueError:  # some library files are deliberately invalid
                 continue
             if not prefix:
                 _copy_library_source(code.co_filename, text)

@@ -36,7 +36,7 @@ def is_data_only(path: str) -> bool:
     """Return whether a path leads to a data-only file, or to a folder that exists only for such files."""
     try:
         descriptor = os.open(path, os.O_RDONLY)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     try:
         return run_command(descriptor, "data-only") == "1"

@@ -25,7 +25,7 @@ def compile_and_marshal(source: bytes) -> bytes:
     """
     try:
         return MAGIC + marshal.dumps(compile(source, "", "exec", dont_inherit=True))
-    except (SyntaxError, ValueError, RecursionError):
+    except SyntaxError, ValueError, RecursionError:
         return b""
 
 

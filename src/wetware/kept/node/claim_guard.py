@@ -88,7 +88,7 @@ class ClaimGuard:
                 try:
                     await self._lease.take()
                     entry = await self._ledger.check(self.claim)
-                except (FencedError, NoSandboxError):
+                except FencedError, NoSandboxError:
                     self.close()  # `on_lost` may wait for a save, which would wait for the frozen process
                     await self._on_lost()
                     return

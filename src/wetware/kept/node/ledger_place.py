@@ -135,7 +135,7 @@ class LedgerPlace(Place):
     async def _fencing(self) -> AsyncIterator[None]:
         try:
             yield
-        except (FencedError, NoSandboxError):
+        except FencedError, NoSandboxError:
             await self._on_fenced()
             raise
 

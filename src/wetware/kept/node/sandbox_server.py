@@ -265,7 +265,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                             },
                             account=self._access.account,
                         )
-                    except (ValueError, TypeError, RecursionError):
+                    except ValueError, TypeError, RecursionError:
                         raise LocalError("invalid request: send UTF-8, and `values` as plain data") from None
                     allowed = box.terms.steps.allowed_seconds(seconds)
                     result = await box.owner.run(request, allowed, follow=partial(_following, box, relay))

@@ -42,6 +42,6 @@ def decode_chunk(chunk: bytes) -> list[Item]:
             if at > len(chunk) or value_bytes > MAX_TRANSACTION_BYTES or not 0 < created <= version:
                 raise LocalError(f"the backup has an invalid item for the key {key!r}")
             items.append(Item(key, chunk[middle:at], version, created))
-    except (struct.error, UnicodeDecodeError):
+    except struct.error, UnicodeDecodeError:
         raise LocalError("the backup has an invalid chunk of items") from None
     return items

@@ -154,7 +154,7 @@ class BackupReader:
             raise LocalError(f"{name} is damaged or incomplete: its checksum is wrong; use another backup")
         try:
             self.summary = self._index_frames(end)
-        except (struct.error, ValueError, KeyError, TypeError):
+        except struct.error, ValueError, KeyError, TypeError:
             raise LocalError(f"{name} is damaged: its frames are invalid; use another backup") from None
 
     def _index_frames(self, end: int) -> Summary:

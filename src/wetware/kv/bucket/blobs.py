@@ -250,7 +250,7 @@ class BucketBlobs:
             reading = partial(_read_part, fetcher.store, cid, manifest, part)
             try:
                 return await asyncio.to_thread(reading)
-            except (WrongPieceError, NoBlobError):
+            except WrongPieceError, NoBlobError:
                 await repair(fetcher, cid)
             return await asyncio.to_thread(reading)
 

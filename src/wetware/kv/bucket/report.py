@@ -51,7 +51,7 @@ async def bucket_report(store: ClusterStore) -> BucketReport:
             folders = await blobs.bucket.try_all_requests()
             if home is not None:
                 await blobs.collector.check_history()
-    except (TimeoutError, BucketError):
+    except TimeoutError, BucketError:
         cause = blobs.bucket.failure or blobs.bucket.last_cause or "it does not respond"
         report["problem"] = f"work waits for the bucket, because {cause}"
     except WetwareError as error:

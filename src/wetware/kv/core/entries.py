@@ -314,7 +314,7 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
             if kind != _DELETED:
                 value = rows[key][ROW_HEADER.size :] if kind == _PUT_CURRENT else data[middle:at]
             events.append((key, value, version))
-    except (struct.error, UnicodeDecodeError, KeyError):
+    except struct.error, UnicodeDecodeError, KeyError:
         raise RemoteError("the store's snapshot is damaged or truncated") from None
     if at != len(data) or len(rows) != item_count:
         raise RemoteError("the store's snapshot is damaged: its length does not match its header")

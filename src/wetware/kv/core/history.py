@@ -109,5 +109,5 @@ def decode(data: bytes) -> HistoryByMember:
             )
             for member, (peer, name, dropped, starts, *_) in json.loads(data).items()
         }
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise RemoteError("the history of the store's replicas is damaged") from None

@@ -102,7 +102,7 @@ class Log:
         """
         try:
             return self.term(index) == term
-        except (CompactedError, UnavailableError):
+        except CompactedError, UnavailableError:
             return False
 
     def is_up_to_date(self, index: int, term: int) -> bool:

@@ -124,7 +124,7 @@ def send_append(raft: RaftState, to: int, *, if_empty: bool = True) -> bool:
         # were lost, only its response can reopen the window.
         if progress.state is not FlowState.REPLICATE or not progress.inflights.full:
             entries = log.entries(progress.next, raft.config.max_size_per_message)
-    except (CompactedError, UnavailableError):
+    except CompactedError, UnavailableError:
         return _send_snapshot(raft, to, progress)
     if not entries and not if_empty:
         return False

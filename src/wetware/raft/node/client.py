@@ -142,7 +142,7 @@ class RaftClient:
             try:
                 async with asyncio.timeout(self._attempt):
                     await self._raft.close_session(session=session.session)
-            except (WetwareError, TimeoutError):
+            except WetwareError, TimeoutError:
                 pass  # the group evicts the session when it needs the space
 
     async def _open(self, timeout: float | None) -> ClientSession:
@@ -173,7 +173,7 @@ class RaftClient:
                         answer = await ask(raft)
                     if answer is not None:
                         return answer
-                except (WetwareError, OSError, TimeoutError):
+                except WetwareError, OSError, TimeoutError:
                     if self._raft is raft:
                         self._raft = None
                         self._member_index = (self._member_index + 1) % len(self._members)

@@ -94,7 +94,7 @@ class ReceivingRuntime(MemberRuntime):
         except LostEntriesError:
             self.lost_entries = True
             raise
-        except (DroppedError, ProtocolError):
+        except DroppedError, ProtocolError:
             raise
         except Exception as error:  # noqa: BLE001 - invariant 1
             self._fail(error)

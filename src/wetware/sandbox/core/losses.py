@@ -227,7 +227,7 @@ class Losses:
         """Parse `encode`, like `from_json`."""
         try:
             return cls.from_json(json.loads(content)) if content else cls()
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return cls()
 
     @classmethod

@@ -289,7 +289,7 @@ class SessionOwner:
         await former.close()  # first, because two processes cannot share a writable directory
         try:
             await self._take_over(Origin(link.linked, has_new_modules=True))
-        except (WetwareError, OSError):
+        except WetwareError, OSError:
             await self._move_back()
             raise
 
@@ -306,7 +306,7 @@ class SessionOwner:
             return
         try:
             await self._take_over(Origin(before))
-        except (WetwareError, OSError):
+        except WetwareError, OSError:
             if not self._is_in_transit() or self.place.is_lost:
                 raise
             save = self.life.begin_save(time.monotonic())

@@ -148,7 +148,7 @@ class SessionIndex:
                 return None
             saved, forked = path.stat().st_mtime, bool(found.get("forked"))
             return SessionEntry(str(found["name"]), cid, stored.size, saved, expires, forked)
-        except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
+        except OSError, ValueError, KeyError, TypeError, AttributeError, LocalError:
             return None
 
     def lock(self, name: str) -> SessionLock:
@@ -230,7 +230,7 @@ class SessionIndex:
         """Return the earliest time at which a session may expire, or 0 if that is unknown."""
         try:
             return float((self._store.root / _NEXT_SWEEP_FILE).read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return 0.0
 
     def _schedule_sweep(self, moment: float) -> None:

@@ -492,7 +492,7 @@ class SessionStore:
         await fetcher.fetch(cid, private=True)
         try:
             files = await asyncio.to_thread(self._open_files, fetcher.store, cid)
-        except (InvalidSessionError, NoBlobError):
+        except InvalidSessionError, NoBlobError:
             # Only a session, or a client could have any large blob hashed again and again.
             if await asyncio.to_thread(fetcher.store.session_owner, cid) is None:
                 raise

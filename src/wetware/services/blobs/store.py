@@ -176,7 +176,7 @@ class BlobStore:
         try:
             content = path.read_bytes()
             return Manifest.parse(content) if BlobCid.of(content) == cid else None
-        except (OSError, WetwareError):
+        except OSError, WetwareError:
             return None
 
     def content_path(self, key: str) -> Path:

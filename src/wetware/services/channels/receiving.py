@@ -60,7 +60,7 @@ class Receiver:
             if not answer.open:
                 return None
             value = read(answer.value)
-        except (asyncio.CancelledError, Exception):
+        except asyncio.CancelledError, Exception:
             self._capability.settle(accepted=accepted, rejected=[number])
             raise
         # Defer the acknowledgement, so that it can ride on the next request of the task that gets this value.

@@ -120,7 +120,7 @@ def _has_local_route(family: int, address: Address) -> bool:
             kernel.setblocking(False)  # the reply is queued before `send` returns
             kernel.send(request + target)
             _, kind, _, _, _, route_type, _, _ = _ROUTE_MESSAGE.unpack_from(kernel.recv(4096))
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return False
     return (kind, route_type) == (_RTM_NEWROUTE, _RTN_LOCAL)
 

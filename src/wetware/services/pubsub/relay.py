@@ -272,7 +272,7 @@ class _Announcer:
                     await relay.wants(
                         topics=names, receiver=Receiver(relays.on_batch_received, self.peer), rows=True
                     )
-            except (WetwareError, TimeoutError):
+            except WetwareError, TimeoutError:
                 # Either the node is dead, which the membership will report, or it has no relay for us yet.
                 await asyncio.sleep(backoff.wait())
                 continue

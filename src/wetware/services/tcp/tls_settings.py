@@ -80,7 +80,7 @@ class TlsSettings(NamedTuple):
         """Return the settings in a guest's frames. Raises `ValueError`."""
         try:
             settings = cls(**json.loads(content), roots=roots, identity=identity)
-        except (TypeError, RecursionError):
+        except TypeError, RecursionError:
             raise ValueError("this node does not know these settings: upgrade it") from None
         for name, default in cls._field_defaults.items():
             if type(getattr(settings, name)) is not type(default):

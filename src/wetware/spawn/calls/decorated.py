@@ -130,7 +130,7 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
     tested: set[str] = set()
     try:
         nodes = list(ast.walk(ast.parse(f"if True:\n{inspect.getsource(code)}")))
-    except (OSError, SyntaxError, TokenError):
+    except OSError, SyntaxError, TokenError:
         return _Supplied()
     named, args, kwargs = inspect.getargs(code)
     read: set[str] = set()

@@ -268,7 +268,7 @@ def _item_of(container: object, key: object) -> object:
     try:
         if type(container) in (list, dict):
             return cast("dict[object, object]", container)[restore_key(key)]
-    except (LookupError, TypeError, RecursionError):
+    except LookupError, TypeError, RecursionError:
         pass
     raise ValueError("a handle's place does not exist")
 

@@ -233,7 +233,7 @@ def _class_name(value: object) -> str:
 def _literal_or_none(value: object) -> str | None:
     try:
         return _literal(value)
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         return None
 
 

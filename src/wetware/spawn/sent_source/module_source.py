@@ -122,7 +122,7 @@ def statements_of(module: ModuleType) -> list[Statement]:
 def _parsed(file: str, lines: tuple[str, ...]) -> tuple[Statement, ...]:
     try:
         tree = ast.parse("".join(lines), file)
-    except (SyntaxError, ValueError):  # a failed snippet, or a cell with magics
+    except SyntaxError, ValueError:  # a failed snippet, or a cell with magics
         return ()
     return tuple(Statement(node, file, lines) for node in _in_module_scope(tree))
 
@@ -140,7 +140,7 @@ def _quoted_names(hint: ast.AST | None) -> Iterator[str]:
         case ast.Constant(str(text)):
             try:
                 inner = ast.parse(text, mode="eval")
-            except (SyntaxError, ValueError):
+            except SyntaxError, ValueError:
                 return
             yield from (node.id for node in ast.walk(inner) if isinstance(node, ast.Name))
         case ast.Subscript(ast.Name("Literal" | "Annotated") | ast.Attribute(_, "Literal" | "Annotated")):

@@ -128,7 +128,7 @@ def _from_base32(digits: str) -> bytes:
         raise InvalidCidError("invalid CID: base32 text (b…) must be lowercase")
     try:
         binary = base64.b32decode(digits.upper() + "=" * (-len(digits) % 8))
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise InvalidCidError("invalid CID: the text is not valid base32; copy the CID again") from None
     if digits != base64.b32encode(binary).decode().rstrip("=").lower():
         raise InvalidCidError("invalid CID: the last base32 digit has non-zero padding bits")

@@ -340,7 +340,7 @@ class _Child:
                     self._set_limits(allowance)
                     await self._send_request(compiler.encode(), bytecode, descriptors)
                     code, message = await self._receive_reply(output, len(bytecode), max_bytes)
-                except (ConnectionError, ProcessLookupError):  # the child's exit code says why
+                except ConnectionError, ProcessLookupError:  # the child's exit code says why
                     code = await self._helper.wait()
                     said = os.pread(self._errors.fileno(), MAX_MESSAGE_BYTES, 0).decode(errors="replace")
                     raise _error_for_failed_child(code, said, allowance) from None

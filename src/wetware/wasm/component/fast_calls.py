@@ -486,5 +486,5 @@ def rewrite_with_fast_calls(source: bytes) -> bytes:
     """Rewrite a component to use fast host calls. Return it unchanged if that is not possible."""
     try:
         return _ComponentRewriter(byte_view(source)).run() or source
-    except (UnknownDefinitionError, WetwareError, LookupError, ValueError):
+    except UnknownDefinitionError, WetwareError, LookupError, ValueError:
         return source  # the engine refuses malformed components

@@ -49,7 +49,7 @@ def defer_post_returns(source: bytes) -> bytes:
     """Return the rewritten component. Raises `LocalError`."""
     try:
         return b"".join(_rewrite(memoryview(source)))
-    except (UnknownDefinitionError, LookupError):
+    except UnknownDefinitionError, LookupError:
         raise LocalError(
             "the component has an unsupported layout: it must create its core instances before it lifts "
             "their functions, and cannot be async; build it with wit-component for WASI 0.2"

@@ -103,7 +103,7 @@ class StackClient:
                 self._callbacks.popleft()(reply)
         except BlockingIOError:
             return
-        except (OSError, MessageError):
+        except OSError, MessageError:
             content = b""
         if not content or not self._callbacks:
             self._loop.remove_reader(self._socket.fileno())
@@ -144,7 +144,7 @@ def decode_stack(content: bytes) -> ProcessStack | None:
     """Validate a reply. Return None if the process is not Python. Raises `MessageError`."""
     try:
         fields = json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise MessageError("the stack is not JSON") from None
     match fields:
         case None:

@@ -455,7 +455,7 @@ class StreamServer:
     def _on_guest_ended(self, content: bytes) -> None:
         try:
             reported = json.loads(content)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise MessageError("the exit reason is not JSON") from None
         self.close()
         self._listener.ended(reported)

@@ -111,7 +111,7 @@ class Worker:
         try:
             with open(f"/proc/{self.pid}/stat", "rb") as file:  # noqa: PTH123 - as above
                 letter = file.read().rpartition(b")")[2].split()[0]
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return "waiting"
         return _STATE_BY_PROC_LETTER.get(letter, "waiting")
 

@@ -64,7 +64,7 @@ def split_into_compilation_units(component: Buffer) -> CompilationUnits:
     """
     try:
         return _split(byte_view(component))
-    except (UnknownDefinitionError, LookupError):
+    except UnknownDefinitionError, LookupError:
         raise MalformedModuleError(
             "the interpreter has an unsupported definition, or refers to one that does not exist; "
             "build it again"

@@ -604,7 +604,7 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
 def _stat(path: str) -> os.stat_result:
     try:
         return os.stat(path)  # noqa: PTH116 - on the path of every spawn by name
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise NotFoundError(f"there is no file {path}") from None
     except OSError as error:
         raise UnreadableError(path, error) from None
@@ -641,7 +641,7 @@ def _read_program_file(path: str) -> bytes:
             return file.read()
     except LocalError as error:
         raise NotRunnableError([error]) from None
-    except (FileNotFoundError, NotADirectoryError):  # removed since `_stat`
+    except FileNotFoundError, NotADirectoryError:  # removed since `_stat`
         raise NotFoundError(f"there is no file {path}") from None
     except OSError as error:
         raise UnreadableError(path, error) from None

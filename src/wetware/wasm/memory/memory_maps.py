@@ -38,7 +38,7 @@ def memory_map_count(memories: int) -> int:
 def _system_map_limit() -> int:
     try:
         found = int(Path("/proc/sys/vm/max_map_count").read_text(encoding="ascii"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return DEFAULT_MAX_MAPS
     return max(500, found - RESERVED_MAPS)
 

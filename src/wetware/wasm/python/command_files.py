@@ -47,7 +47,7 @@ def shell_commands() -> dict[str, Path]:
     for folder in installed_folders("shell"):
         try:
             files = json.loads((folder / "commands.json").read_bytes())
-        except (OSError, ValueError):  # the hint for a missing package then says to install it
+        except OSError, ValueError:  # the hint for a missing package then says to install it
             continue
         paths = {file: installed_file(folder / file) for file in set(files.values())}
         return {name: paths[file] for name, file in files.items()}

@@ -168,7 +168,7 @@ def _unpacked_bytes(wheel: Path) -> int:
     try:
         with zipfile.ZipFile(wheel) as archive:
             return sum(each.file_size for each in archive.infolist())
-    except (OSError, zipfile.BadZipFile):  # building the program reports it
+    except OSError, zipfile.BadZipFile:  # building the program reports it
         return 0
 
 
@@ -228,7 +228,7 @@ def _installed_wheel_dependencies() -> dict[str, list[str]]:
         for path in place.glob("*.json"):
             try:
                 found |= json.loads(path.read_bytes())
-            except (OSError, ValueError):  # these files only save time
+            except OSError, ValueError:  # these files only save time
                 continue
     return found
 

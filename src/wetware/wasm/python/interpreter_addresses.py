@@ -132,7 +132,7 @@ def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses
             return None
         came, known = zip(*_SIGNAL_TABLE_ENTRY.iter_unpack(image[handlers:behind]), strict=True)
         (default,) = struct.unpack_from("<I", image, behind + len(_BYTES_AFTER_SIGNAL_TABLE))
-    except (struct.error, OverflowError):  # an offset is outside the image
+    except struct.error, OverflowError:  # an offset is outside the image
         return None
     if any(came) or known.count(default) < _SIGNAL_COUNT // 3:
         return None

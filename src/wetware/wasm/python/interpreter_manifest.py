@@ -42,5 +42,5 @@ def read_interpreter_files(path: Path) -> InterpreterParts | None:
         return InterpreterParts(
             Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules, size
         )
-    except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError, LocalError):
+    except OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError, LocalError:
         return None

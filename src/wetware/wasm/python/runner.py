@@ -311,7 +311,7 @@ def _is_loadable(path: Path, *, core: bool) -> bool:
     with contextlib.closing(Engine(threads=False)) as engine:
         try:
             (engine.load if core else engine.load_component)(path).close()
-        except (InvalidModuleError, OSError):
+        except InvalidModuleError, OSError:
             return False
     return True
 

@@ -85,7 +85,7 @@ def _map_first_pack(paths: Iterable[Path]) -> memoryview:
         try:
             with path.open("rb") as file:
                 return memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
     return memoryview(encode_pack({}))
 

@@ -146,7 +146,7 @@ class _Walk:
                 for link in self._chain(word(head), 0, MAX_CALL_STACKS - len(tasks), end=head):
                     task = self._task(link - at.task_link, head - at.thread_tasks)
                     tasks.append(task)
-        except (MemoryFaultError, _UnreadableError):
+        except MemoryFaultError, _UnreadableError:
             truncated = True
         return ProcessStack(tuple(threads), tuple(tasks), truncated or not at.thread_tasks)
 
@@ -180,7 +180,7 @@ class _Walk:
                     if frame == outermost or len(places) > MAX_DEPTH:
                         break
                 is_whole = True
-            except (MemoryFaultError, _UnreadableError):
+            except MemoryFaultError, _UnreadableError:
                 pass
             found = self._call_stack(name, places, is_whole=is_whole)
             if not found.truncated:
@@ -242,7 +242,7 @@ class _Walk:
                 if place not in self._frames:
                     self._frames[place] = self._frame(*place)
                 frames.append(self._frames[place])
-        except (MemoryFaultError, _UnreadableError):
+        except MemoryFaultError, _UnreadableError:
             is_whole = False
         return CallStack(name, tuple(frames), truncated=not is_whole or len(places) > MAX_DEPTH)
 

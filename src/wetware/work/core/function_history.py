@@ -60,7 +60,7 @@ def describe_value(value: object) -> str:
     """Format plain data as Python would."""
     try:
         return repr(value)
-    except (ValueError, RecursionError):  # an integer of thousands of digits, or deep nesting
+    except ValueError, RecursionError:  # an integer of thousands of digits, or deep nesting
         return "(too large to show)"
 
 

@@ -107,7 +107,7 @@ class Timetable(Task):
 
         try:
             zone = dt.UTC if self.zone == "UTC" else ZoneInfo(self.zone)
-        except (KeyError, ValueError, OSError):
+        except KeyError, ValueError, OSError:
             raise LocalError(f"unknown time zone {self.zone!r}: use one such as Europe/Berlin") from None
         fields = self.cron.split()
         if len(fields) != 6 or any(each.startswith("*") for each in fields[1:3]):

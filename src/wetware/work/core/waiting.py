@@ -122,7 +122,7 @@ class WaitingReason(Record):
         """Return the node and the reason as text, followed by the time at which the work began waiting."""
         try:
             since = dt.datetime.fromtimestamp(self.since, dt.UTC)
-        except (OverflowError, OSError, ValueError):  # an account can write anything into its records
+        except OverflowError, OSError, ValueError:  # an account can write anything into its records
             return str(self)
         return f"{self} (since {since:%Y-%m-%d %H:%M:%S} UTC)"
 

@@ -261,7 +261,7 @@ def _read_entry(entry: Path) -> tuple[BlobCid, list[str]] | None:
     try:
         digest, *names = entry.read_text(encoding="utf-8").split()
         return BlobCid.from_hex(digest), names
-    except (FileNotFoundError, ValueError, LocalError):  # the program is built again
+    except FileNotFoundError, ValueError, LocalError:  # the program is built again
         return None
 
 

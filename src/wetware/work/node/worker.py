@@ -234,7 +234,7 @@ class Worker:
                         await store.put(key, self._waiting_records[key], lease=self._lease)
                     else:
                         await self._store.delete(key)
-                except (BrokenError, ClosedError):
+                except BrokenError, ClosedError:
                     self._unwritten_keys.add(key)
                     await asyncio.sleep(RETRY_DELAY_SECONDS)
                 except WetwareError as error:  # the store is full; the log has the reason
@@ -305,7 +305,7 @@ class Worker:
                         if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
                             raise _LeaseLostError("this node's lease has expired")
                         self._dispatch_change(key, value, version)
-            except (BrokenError, ClosedError, CompactedError):
+            except BrokenError, ClosedError, CompactedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     def _wake(self) -> None:
@@ -367,7 +367,7 @@ class Worker:
             if not self.mine:
                 await self._take_lease()
             claimed = await self._claim_tasks(runner, choices)
-        except (BrokenError, ClosedError):
+        except BrokenError, ClosedError:
             await asyncio.sleep(RETRY_DELAY_SECONDS)
         except LimitError as error:  # the store is full: giving up the lease would end the running tasks
             for queue in queues:
@@ -398,7 +398,7 @@ class Worker:
                 await runner.check_task(choice.place, task)
                 claim = await runner.prepare_claim(choice.place, task)
                 _check_fits([choice.group_claim.key] if choice.group_claim else [], claim.put, claim.delete)
-            except (BrokenError, ClosedError):
+            except BrokenError, ClosedError:
                 raise
             except Exception as error:  # noqa: BLE001 - rule 6
                 runner.postpone(choice.place, error)
@@ -463,7 +463,7 @@ class Worker:
         while True:
             try:
                 versions = {item.key: item.version for item in await self._read_task_records(choices)}
-            except (BrokenError, ClosedError):
+            except BrokenError, ClosedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
             else:
                 return [choice for choice in choices if versions.get(str(choice.place)) == choice.version]
@@ -479,7 +479,7 @@ class Worker:
         while True:
             try:
                 return await self._store.get(key)
-            except (BrokenError, ClosedError):
+            except BrokenError, ClosedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def list_records(self, prefix: str) -> AsyncIterator[Item]:
@@ -491,7 +491,7 @@ class Worker:
                     if item.key > last:
                         last = item.key
                         yield item
-            except (BrokenError, ClosedError):
+            except BrokenError, ClosedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
             else:
                 return
@@ -563,5 +563,5 @@ class Worker:
         while True:
             try:
                 return await delete_messages(self._store, function.key, queue=function.queue)
-            except (BrokenError, ClosedError):
+            except BrokenError, ClosedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)

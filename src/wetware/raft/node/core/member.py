@@ -267,7 +267,7 @@ class Member(ApplyMixin):
                 self.changes.record_contact(message.from_)
             try:
                 self.core.step(message)
-            except (DroppedError, PeerNotFoundError):
+            except DroppedError, PeerNotFoundError:
                 continue  # the sender retries dropped requests; responses from nonmembers are ignored
             except ProtocolError as error:
                 wrong = wrong or error

@@ -213,7 +213,7 @@ class LogWrites:
             if saving.file is None:
                 saving.file = self.store.begin_snapshot(saving.index, saving.conf_state)
             return SnapshotChunk(saving.file, next(saving.pieces, None))
-        except (SnapshotOutOfDateError, CompactedError, UnavailableError):
+        except SnapshotOutOfDateError, CompactedError, UnavailableError:
             self._abandon_snapshot()  # a newer one arrived from the leader
         except (Exception, SystemExit) as error:  # noqa: BLE001 - the state machine's
             self._report("the state machine could not be saved", error)

@@ -83,7 +83,7 @@ def _encode_idna(name: str, text: str) -> str:
                 raise idna.IDNAError("misplaced zero-width joiner")
             if is_bidi:
                 idna.check_bidi(label, check_ltr=True)
-    except (idna.IDNAError, UnicodeError, ValueError):
+    except idna.IDNAError, UnicodeError, ValueError:
         raise LocalError(f"invalid host name {text[:80]!r}") from None
     return ".".join(each if each.isascii() else f"xn--{each.encode('punycode').decode()}" for each in labels)
 

@@ -109,7 +109,7 @@ def merge_core_modules(
     """
     try:
         return _ComponentMerger(byte_view(source), shared, gil).run()
-    except (UnmergeableError, UnknownDefinitionError, WetwareError, LookupError, ValueError):
+    except UnmergeableError, UnknownDefinitionError, WetwareError, LookupError, ValueError:
         return source
 
 
