@@ -3,8 +3,6 @@
 agent = create_agent(model, tools=[python_tool(packages=["jinja2"])])
 """
 
-# ruff: noqa: TC002 - LangChain evaluates the annotations of `_run`
-
 from __future__ import annotations
 
 import base64
