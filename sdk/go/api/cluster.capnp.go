@@ -160,7 +160,7 @@ func (c Signer_sign) Args() Signer_sign_Params {
 
 // AllocResults allocates the results struct.
 func (c Signer_sign) AllocResults() (Signer_sign_Results, error) {
-	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Signer_sign_Results(r), err
 }
 
@@ -256,12 +256,12 @@ type Signer_sign_Results capnp.Struct
 const Signer_sign_Results_TypeID = 0xf00b0072c6dcfae7
 
 func NewSigner_sign_Results(s *capnp.Segment) (Signer_sign_Results, error) {
-	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Signer_sign_Results(st), err
 }
 
 func NewRootSigner_sign_Results(s *capnp.Segment) (Signer_sign_Results, error) {
-	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2})
 	return Signer_sign_Results(st), err
 }
 
@@ -318,12 +318,30 @@ func (s Signer_sign_Results) SetSendsDialKey(v bool) {
 	capnp.Struct(s).SetBit(0, v)
 }
 
+func (s Signer_sign_Results) Release() (string, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.Text(), err
+}
+
+func (s Signer_sign_Results) HasRelease() bool {
+	return capnp.Struct(s).HasPtr(1)
+}
+
+func (s Signer_sign_Results) ReleaseBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(1)
+	return p.TextBytes(), err
+}
+
+func (s Signer_sign_Results) SetRelease(v string) error {
+	return capnp.Struct(s).SetText(1, v)
+}
+
 // Signer_sign_Results_List is a list of Signer_sign_Results.
 type Signer_sign_Results_List = capnp.StructList[Signer_sign_Results]
 
 // NewSigner_sign_Results creates a new list of Signer_sign_Results.
 func NewSigner_sign_Results_List(s *capnp.Segment, sz int32) (Signer_sign_Results_List, error) {
-	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 2}, sz)
 	return capnp.StructList[Signer_sign_Results](l), err
 }
 

@@ -94,7 +94,7 @@ async def find_account(health: ClusterHealth, who: str) -> Account:
 
 
 async def named_account(health: ClusterHealth, account: str) -> Account:
-    """Return the account with this id, without a name if the node is too old or refuses to tell."""
+    """Return the account with this id, without a name if the node refuses to tell."""
     with contextlib.suppress(WetwareError):
         return (await _list_accounts(health, "account", account))[0]
     return Account(account)

@@ -56,7 +56,7 @@ async def _find_work(fleet: Fleet, process: ProcessDescription) -> WorkUnit | No
             break
         try:
             process = await _fetch(fleet, parse_target(process.parent.process))
-        except WetwareError:  # the ancestor has ended, or its node is lost or too old
+        except WetwareError:  # the ancestor has ended, or its node is lost
             return None
         if process.account != account:  # or an operator would see a process pose as another account's work
             return None

@@ -28,7 +28,7 @@ async def query_classes(
     async def ask(node: RemoteNode) -> list[ClassReport]:
         direct = await health.fleet.client.at(node.peer)  # only a direct login has an operator's rights
         if all(extra.name != ACTORS_CAPABILITY for extra in direct.session.extra):
-            return []  # the node is older than 0.5, or the account can have no classes
+            return []  # the account can have no classes
         reply = await direct.capability(ACTORS_CAPABILITY, Actors).report(account=account, name=name)
         return cast("list[ClassReport]", json.loads(reply.json))
 

@@ -46,11 +46,7 @@ __all__ = ["Fleet", "UnreachableNode"]
 T = TypeVar("T")
 
 MAX_CONCURRENT_DIALS = 64
-"""The maximum number of nodes that are dialled concurrently.
-
-The client paces its own connections, but an entry node of an earlier version does not pace those that it
-opens on the client's behalf.
-"""
+"""The maximum number of nodes that are dialled concurrently."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,7 +34,7 @@ from wetware.serving.core.request_head import ROUTE_CHECK_PATH, ROUTE_CHECK_STAT
 from wetware.work.endpoints import Endpoint, dns_label, local_network, read_endpoints, route_of
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
     from pathlib import Path
 
     from wetware.cluster.core.policy import Policy
@@ -102,19 +102,19 @@ class TraefikProvider:
                 "serve at an address of the node's network",
                 *(each.service, each.account, each.url),
             )
-        self._warned = (self._warned & endpoints.keys()) | unreachable
-        reachable = {each: is_checked for each, is_checked in endpoints.items() if each not in unreachable}
+        self._warned = self._warned.intersection(endpoints) | unreachable
+        reachable = [each for each in endpoints if each not in unreachable]
         body = json.dumps(self._configuration(reachable), sort_keys=True)
         return Response(body=body.encode(), content_type="application/json")
 
-    async def _endpoints(self) -> dict[Endpoint, bool]:
+    async def _endpoints(self) -> list[Endpoint]:
         if not self._store.exists:  # a read would create one
             if time.monotonic() - self._started < STORE_DISCOVERY_SECONDS:
                 raise LocalError("this node has not found the key-value store yet: try again")
-            return {}  # after errors, Traefik would poll ever more rarely
+            return []  # after errors, Traefik would poll ever more rarely
         return await read_endpoints(InternalRecords(self._store.service))
 
-    def _configuration(self, endpoints: Mapping[Endpoint, bool]) -> dict[str, object]:
+    def _configuration(self, endpoints: Iterable[Endpoint]) -> dict[str, object]:
         names = {
             str(account): name
             for name, account in self._policy.names.items()
@@ -122,13 +122,10 @@ class TraefikProvider:
         }
         urls: defaultdict[str, list[str]] = defaultdict(list)
         headers: dict[str, dict[str, str]] = {}
-        unchecked: set[str] = set()
-        for each, is_checked in endpoints.items():
+        for each in endpoints:
             name = f"{each.service}_{names.get(each.account, each.account.lower())}"
             urls[name].append(each.url)
             headers[name] = {ROUTE_HEADER.decode(): route_of(each.account, each.service)}
-            if not is_checked:  # an earlier version would fail the check, and get no requests
-                unchecked.add(name)
         middlewares = {name: {"headers": {"customRequestHeaders": each}} for name, each in headers.items()}
         routers = {
             name: {
@@ -142,7 +139,7 @@ class TraefikProvider:
             name: {
                 "loadBalancer": {
                     "servers": [{"url": url} for url in sorted(found)],
-                    **({} if name in unchecked else {"healthCheck": _health_check(headers[name])}),
+                    "healthCheck": _health_check(headers[name]),
                 }
             }
             for name, found in urls.items()

@@ -333,8 +333,7 @@ class AsyncSandbox:
         """Make one of its ports reachable on 127.0.0.1 until it is closed, and return the local port.
 
         Every user of this machine can connect to that. A connection is reset while no server listens, and
-        does not wake the sandbox. `local` chooses the port; by default it is any free one. In a cluster, this
-        needs version 0.4.0.
+        does not wake the sandbox. `local` chooses the port; by default it is any free one.
         """
         return await self._use(lambda backend: self._core.forward(backend, port, local))
 

@@ -7,6 +7,7 @@ Invariants:
    down, or in a module that imports this one.
 2. A member's type is parsed from the text of its annotation: `pid: _rt.UInt32 = _rt.at(0)`.
 3. Assigning a member to another name in its class (`message_ = message`) defines an alias, its "second name".
+   Modules that 0.5.0 has generated have them.
 """
 
 # ruff: noqa: SLF001 - slots of the wire layer

@@ -108,7 +108,7 @@ def describe(*, target: Target, **options: Any) -> DescriptionResult:
     """Show a process's parent, children, links and monitors, its grants, and each limit beside its use.
 
     It also counts the process's handles and unanswered calls, and never shows a secret or an argument. Only
-    the process's account and operators may see this. It needs a node of version 0.5 or newer.
+    the process's account and operators may see this.
     """
     from wetware.admin.descriptions import describe_process
     from wetware.cli.fleet_connection import fleet

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.admin.command_error import CommandError
 from wetware.base.text import decode_text
-from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
 from wetware.features import grant_names
@@ -53,24 +52,16 @@ class PolicyFile:
 
     async def watch(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
         """Watch the policy file until cancelled. Apply each valid change, and log each invalid one."""
-        postponed: Policy | None = None  # a valid policy that waits until all nodes are upgraded
         while True:
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
             try:
-                if (policy := await asyncio.to_thread(self.poll) or postponed) is None:
+                if (policy := await asyncio.to_thread(self.poll)) is None:
                     continue
                 apply(policy)
-            except OutdatedNodesError as error:
-                if policy is not postponed:
-                    message = f"keeping the previous policy for now: {error}"
-                    log("warning", message, message=message)
-                postponed = policy
             except (CommandError, LocalError) as error:  # an extension rejects a policy with `LocalError`
-                postponed = None
                 message = f"keeping the previous policy: {error}"
                 log("warning", message, message=message)
             else:
-                postponed = None
                 log("policy", f"reloaded the policy {self._path}", path=str(self._path))
 
     def _read(self) -> bytes | str:

@@ -53,7 +53,7 @@ def stack(*, target: Target, all_frames: bool, **options: Any) -> StackResult:
     """Show the calls of each thread and asyncio task of a Python process, starting with the innermost.
 
     The process keeps running, and does not have to respond. No variables are shown. This needs the same
-    rights as `ww logs`, and a node of version 0.4 or newer. `--json` always has all calls.
+    rights as `ww logs`. `--json` always has all calls.
     """
     from wetware.cli.fleet_connection import fleet
 

@@ -128,7 +128,7 @@ class ClusterViews:
         return {"store": status.store, "members": members, "problems": self._health.kv_store_problems(status)}
 
     async def gateways(self) -> dict[str, object]:
-        """Return the gateways that the nodes know. Old nodes, and those that refuse to tell, are left out."""
+        """Return the gateways that the nodes know. Nodes that refuse to tell are left out."""
 
         async def reports(node: RemoteNode) -> list[GatewayReport]:
             return await TokenAdmin(node).gateways()

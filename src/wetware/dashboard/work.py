@@ -354,10 +354,7 @@ class WorkViews:
         }
 
     async def summary(self) -> dict[str, object]:
-        """Return a one-line summary of each of this account's services and queues.
-
-        This also works with nodes that run an earlier version of wetware.
-        """
+        """Return a one-line summary of each of this account's services and queues."""
         client, rows = self._health.fleet.client, []
         for service in await client.services():
             state = f"{service}, {service.ready} of {service.wished}"

@@ -235,8 +235,8 @@ class Actors:
     ) -> ActorClass:
         """Deploy or update a class, and wait until its calls run this code. Its keys keep their states.
 
-        Repeating the same call restarts nothing. A cluster needs version 0.5 on all nodes. Outside a cluster,
-        the code runs until the node stops, so register it at each start.
+        Repeating the same call restarts nothing. Outside a cluster, the code runs until the node stops, so
+        register it at each start.
 
         Args:
             kind: the class. Its source is sent as for an actor. Its constructor takes no arguments.
@@ -443,7 +443,7 @@ def actors_through(client: RequestSender, access: Access, loop: FindLoop | None 
         if all(extra.name != ACTORS_CAPABILITY for extra in node.session.extra):
             raise LocalError(
                 f"the node {node.session.local.peer} has no durable actors for this account: that needs "
-                "wetware 0.5, and the grant 'tenant', or 'jobs' without a leash"
+                "the grant 'tenant', or 'jobs' without a leash"
             )
         return node.capability(ACTORS_CAPABILITY, wire.Actors)
 

@@ -71,7 +71,7 @@ class _Constructor:
         self._stopped = stopped
 
     def configure(self, *, is_typed: bool, can_stop: bool) -> int:
-        """Apply the creator's options, and return its secret. A creator before 0.5 does not call this."""
+        """Apply the creator's options, and return its secret."""
         THIS_ACTOR.is_typed = is_typed
         if can_stop:
             from wetware.guest.actor_stop import StopGate

@@ -215,10 +215,6 @@ def _transfer(operation: int, buffer: bytes) -> int | None:
     """Fill or write a buffer (`wasm/wasi2/memory_calls.py`). Return the bytes moved, or None if declined."""
     words = array("I", [0] * (_REQUEST_WORDS + _RESULT_WORDS))
     address, _ = words.buffer_info()
-    # Each time, because a saved interpreter may resume on a node of 0.3, where `memory-call` is a trap.
-    _threads.unpark(address, 0)
-    if not words[0]:
-        return None
     words[0] = operation
     words[1] = address + _REQUEST_WORDS * words.itemsize
     words[3] = id(buffer) + bytes.__basicsize__ - 1  # the content is a bytes object's last field

@@ -371,7 +371,7 @@ def granted(name: str) -> GrantedObject:
 
 async def _report_tree(status: TreeStatus) -> None:
     if _host and _host[0].connection.link.runner.loop is asyncio.get_running_loop():
-        with contextlib.suppress(WetwareError):  # an older host, or a closed connection
+        with contextlib.suppress(WetwareError):  # the connection is closed
             await _host[0]._init.report_tree(status=status.fields())  # noqa: SLF001 - of this file
 
 

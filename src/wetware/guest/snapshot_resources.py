@@ -138,18 +138,14 @@ def record_open_resources() -> Collection[str]:
 
 def _locked_ranges(descriptor: int) -> tuple[tuple[int, ...], ...]:
     ranges: list[tuple[int, ...]] = []
-    with contextlib.suppress(OSError):  # a node of 0.4.0 lacks the command
-        while page := json.loads(file_control.run_command(descriptor, "ranges", len(ranges))):
-            ranges += map(tuple, page)
+    while page := json.loads(file_control.run_command(descriptor, "ranges", len(ranges))):
+        ranges += map(tuple, page)
     return tuple(ranges)
 
 
 def _is_preopened(descriptor: int) -> bool:
     """Return whether a folder is one of libc's own, which a resumed process opens by itself."""
-    try:
-        return file_control.run_command(descriptor, "preopened") == "1"
-    except OSError:  # a node of 0.4.0 lacks the command
-        return True
+    return file_control.run_command(descriptor, "preopened") == "1"
 
 
 def _listen_again(descriptor: int, restored: dict[Listener, int]) -> bool:

@@ -115,9 +115,8 @@ class SnippetRunner:
         self._large_numbers = False
         self._short_value = ""  # the encoded value, if the snippet has succeeded with a short, plain one
         self.persistent = False
-        self._inline_figures = self._survives_exit = self._keeps_modules = self._has_old_host = False
+        self._inline_figures = self._survives_exit = self._keeps_modules = False
         self._gives_exit_code = False
-        self._version = snippet_request.VERSION_WITHOUT_UPLOADS
         self._known_ports: set[int] = set()
         self._loop: GuestLoop | None = None
         self._empty_stdin: Any = None
@@ -159,12 +158,10 @@ class SnippetRunner:
 
     def _meet_host(self, first: dict[str, Any]) -> None:
         """Apply the settings that a snapshot does not keep."""
-        self._token, self._has_old_host = first["token"], "version" not in first
+        self._token = first["token"]
         self._survives_exit, self._keeps_modules = "survive_exit" in first, "keep_modules" in first
         self._gives_exit_code = "exit_code" in first
-        stated = max(first.get("version", 0), snippet_request.VERSION_WITHOUT_UPLOADS)
-        self._version = min(stated, snippet_request.VERSION)
-        changed_modules.meet_host(counts_changes=self._version > snippet_request.VERSION_WITHOUT_UPLOADS)
+        changed_modules.restart_count()
         site_packages.FINDER.prefers_own = "from_template" in first
         hints.FROM_TEMPLATE[0] = "from_template" in first or "script" in first
         hints.IS_DURABLE[0] = self._keeps_modules or job.is_job()
@@ -173,9 +170,8 @@ class SnippetRunner:
     def load_inputs(self, request: dict[str, Any]) -> None:
         """Set the variables and files of a request."""
         if values := request["values"]:
-            for field, name in snippet_request.OLD_SWITCHES.items():
-                if (self._has_old_host or name in request.get("old_switches", ())) and values.pop(name, None):
-                    request[field] = True
+            for name in request.get("old_switches", ()):  # see `sandbox/old_guests.py`
+                values.pop(name, None)
             self.module.__dict__.update(values)
         if "typed_values" in request:
             PENDING_VALUES.append(request["typed_values"])
@@ -225,7 +221,7 @@ class SnippetRunner:
             self._evaluate([script.prepare(names)], names)
             return {}
         names.pop(VALUE_VARIABLE, None)
-        if changed_modules.WATCHED and not self._is_turn_of_function(request["source"]):
+        if changed_modules.WATCHED and not self._keeps_modules:
             changed_modules.reload_changed()
         source, name = request["source"], request["name"]
         if source == snippet_request.CALL_SOURCE:
@@ -285,9 +281,6 @@ class SnippetRunner:
         if size <= _MAX_SHORT_VALUE_BYTES:
             self._short_value = encoded.decode()
         return {"value": value}
-
-    def _is_turn_of_function(self, source: str) -> bool:
-        return "wetware.guest.functions" in source if self._has_old_host else self._keeps_modules
 
     def report_failure(self, error: BaseException, request: dict[str, object]) -> dict[str, object]:
         """Print a snippet's traceback and the calls that it has made, and return the fields of its reply."""
@@ -530,7 +523,7 @@ class SnippetRunner:
         if HAS_SENT_HANDLES[0] and not self._keeps_modules:  # a durable function's next turn follows at once
             report_idleness(self._loop, is_idle=True)
         if "action" in request:
-            reply["version"] = self._version
+            reply["version"] = snippet_request.VERSION
         elif threads.has_other_threads() and not self._keeps_modules:
             self._warn_of_listeners()
             if paused_ports := self._known_ports - listeners.PASSED_PORTS:

@@ -36,7 +36,6 @@ if TYPE_CHECKING:
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
-    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.net.relay_links import RelayLinks
     from wetware.cluster.net.view import ViewServer
@@ -88,7 +87,6 @@ class AccountSessions:
         self,
         account: PeerId,
         grant: Grant,
-        keyless_sender: Sender | None = None,
         *,
         introduced: bool = False,
         for_program: bool = False,
@@ -123,7 +121,6 @@ class AccountSessions:
             assert executor.client_session is not None, "the executor belongs to an account"
             executor.client_session.for_program = for_program
             executor.client_session.is_operator = grant.is_operator(introduced=introduced)
-            executor.client_session.keyless_sender = keyless_sender
             builder.exec = held("exec", executor)
         builder.cap_store = held("capStore", guests.cap_store.create_handle_for_grant(account, grant))
         named: dict[str, Any] = {}

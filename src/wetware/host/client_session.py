@@ -28,7 +28,6 @@ from wetware.wasm.limits import DEFAULT_LIMITS
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from wetware.capnp.wire.message_reader import Sender
     from wetware.cluster.core.policy import Isolation
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.process import Process
@@ -55,7 +54,6 @@ class ClientSession:
         account, owner, limits, blobs, isolation: as passed to the constructor.
         for_program: whether a program has requested the session.
         is_operator: whether the session may see other accounts' work (`Grant.is_operator`).
-        keyless_sender: the connection that logged in, if its client sends no dial key.
     """
 
     __slots__ = (
@@ -66,7 +64,6 @@ class ClientSession:
         "for_program",
         "is_operator",
         "isolation",
-        "keyless_sender",
         "limits",
         "owner",
     )
@@ -86,7 +83,6 @@ class ClientSession:
         self.isolation = isolation
         self.for_program = False
         self.is_operator = False
-        self.keyless_sender: Sender | None = None
         self._executors = 0
         # process spawned through this session -> number of live capabilities to it, or None if it is detached
         self._holders: weakref.WeakKeyDictionary[Process, int | None] = weakref.WeakKeyDictionary()

@@ -398,10 +398,6 @@ class ExecutorFacade(Executor_Server):
             return {"self_": True}
         if not self.whole:
             raise FailedError("cannot dial other nodes: this executor is limited to its own processes")
-        keyless = None if self.client_session is None else self.client_session.keyless_sender
-        # A program that was given this executor calls it over another connection.
-        if keyless is not None and keyless is context.sender and self.account is not None:
-            dial_key = remote_nodes.dial_key(self.account)
         return {"session": await remote_nodes.session_at(peer, self.account, bytes(dial_key))}
 
     # --- methods added by wetware ---

@@ -217,7 +217,7 @@ async def fetch_export_by_handoff(process: Process, host: bytes) -> Client | Non
 
     Returns:
         The capability if it is now connected directly to `host`. Otherwise None, for example if one of the
-            nodes is too old for handoff.
+            nodes cannot reach the other.
     """
     holder = _peer_hosting(process)
     if holder is None or holder == host:

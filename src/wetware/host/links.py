@@ -82,7 +82,7 @@ class RemoteProcessId:
         node: the node's peer id.
         id: the process's unique id, as reported by its node.
         pid: the pid on its node, for display.
-        account: its account; empty for its node's own process, and if that node is older than 0.5.
+        account: its account; empty for its node's own process.
     """
 
     node: str

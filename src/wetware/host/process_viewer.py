@@ -68,7 +68,7 @@ class Viewer:
         """Identify a linked process on another node, as far as the caller may see it."""
         if self.may_see(process.account):
             return RelatedProcess(str(process))
-        return RelatedProcess(note="a process of another account on another node, or on a node before 0.5")
+        return RelatedProcess(note="a process of another account on another node")
 
     def peer_of(self, sender: Sender | None) -> RelatedProcess:
         """Identify the other end of a connection, given as the sender of its calls."""

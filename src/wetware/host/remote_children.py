@@ -83,7 +83,7 @@ class RemoteChildren:
         _reserve_child(parent)
         holder: Executor | None = None
         try:
-            # Defaults are omitted, so that an older node with a lower maximum applies that.
+            # Defaults are omitted, so that a node with a lower maximum applies that.
             asked = non_default(view.effective_limits(request.limits).given)
             executor, holder, limits = await _executors_at(view, peer, asked)
             forwarded = await _forwarded_request(view, parent, request, executor, call)
@@ -174,7 +174,7 @@ async def _follow_tree(child: ProcessClient, trees: dict[object, TreeStatus]) ->
             await asyncio.sleep(TREE_POLL_INTERVAL_SECONDS)
             with contextlib.suppress(LimitError):  # its node is busy
                 trees[key] = combine([TreeStatus.read((await child.tree_status()).status)], waiting=False)
-    except WetwareError:  # its node is lost or too old, or a leash hides the status
+    except WetwareError:  # its node is lost, or a leash hides the status
         return
     finally:
         trees.pop(key, None)

@@ -47,7 +47,7 @@ class Terminal(Terminal_Server):
     Args:
         channel: the connection, as seen by this node.
         policy: the login policy.
-        session: builds an account's session from its grant and its `ClientSession.keyless_sender`.
+        session: builds an account's session from its grant.
     """
 
     __slots__ = ("_channel", "_pending", "_policy", "_session")
@@ -58,7 +58,7 @@ class Terminal(Terminal_Server):
         self,
         channel: Channel,
         policy: Policy,
-        session: Callable[[PeerId, Grant, Sender | None], Session_Builder],
+        session: Callable[[PeerId, Grant], Session_Builder],
     ) -> None:
         self._channel = channel
         self._policy = policy
@@ -87,8 +87,7 @@ class Terminal(Terminal_Server):
         grant = self._policy.decide(name)  # first, or a denied account could use `select`
         if context.sender is not None:
             context.sender.account = str(name)
-        keyless_sender = None if answer.sends_dial_key else context.sender
-        return {"session": self._session(name, grant, keyless_sender)}
+        return {"session": self._session(name, grant)}
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: object) -> object:
         """Serve `Selectable.select`."""

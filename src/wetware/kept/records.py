@@ -38,8 +38,7 @@ __all__ = [
 ID_LENGTH: Final = 20
 NO_TIMEOUT: Final = -1.0
 NO_INTERNET_MARK: Final = " (without internet, which needs a newer node)"
-"""Follows the name of a template in requests and records. An older node would ignore a field of its own, but
-it finds no template with such a name, so it can neither create, wake nor fork the sandbox."""
+"""Follows the name of a template in requests and records."""
 MAX_OPTIONS_BYTES: Final = 16 << 10
 MAX_STEP_ENV_BYTES: Final = 2 << 20
 MAX_KEY_LENGTH: Final = 256
@@ -113,7 +112,7 @@ class SandboxOptions(JsonRecord):
 
     Attributes:
         template: Its name, and `NO_INTERNET_MARK` if that applies.
-        defaults: The names in `env` that the template overrides. Earlier versions give None, which means all.
+        defaults: The names in `env` that the template overrides. None, up to format 9, means all.
         public: Whether it asks for public ports; in a stored record, whether it has got them.
     """
 
@@ -202,7 +201,7 @@ class SandboxInfo(JsonRecord):
         save_error: Why its last save failed, until one succeeds; usually empty.
         seconds_left: The rest of its timeout, if it has one and the node reports it.
         directory: The `PWD` in its `env`, where its code starts; usually empty.
-        key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and if 0.2.0 has created it.
+        key: The `key` of `KeptSandboxes.create`. It is empty for a fork, and up to format 11.
         public: Whether a gateway serves its ports without a token, while its template allows that.
         unapplied_env: Only from `create`: the names in its `env` whose values the existing sandbox lacks.
     """
@@ -237,7 +236,7 @@ class SandboxInfo(JsonRecord):
 
     @classmethod
     def _from_fields(cls, found: Mapping[str, object]) -> Self:
-        losses = Losses.from_json(found.get("losses")).pending_or_text(str(found.get("notice") or ""))
+        losses = Losses.from_json(found.get("losses")).pending
         return super()._from_fields({**found, "losses": losses})
 
     @property

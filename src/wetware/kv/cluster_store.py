@@ -29,7 +29,6 @@ from wetware.errors import (
 )
 from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, choose_route
-from wetware.kv.core.pre_upgrade_voters import MIN_UPTIME_TO_RECORD_VOTERS_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
@@ -285,11 +284,8 @@ class ClusterStore:
                 self._fencing_task = asyncio.create_task(
                     advance_revision_to(self, revision), name="skipping versions"
                 )
-            if (
-                neighbours.uptime > MIN_UPTIME_TO_RECORD_VOTERS_SECONDS + _POLL_INTERVAL_SECONDS
-            ):  # pre-upgrade voters are recorded by then
-                waits = neighbours.uptime > SEED_WAIT_SECONDS and self.own.is_enabled
-                neighbours.log_problems(filter(None, [neighbours.seed_problem()] if waits else []))
+            waits = neighbours.uptime > SEED_WAIT_SECONDS and self.own.is_enabled
+            neighbours.log_problems(filter(None, [neighbours.seed_problem()] if waits else []))
 
     async def _monitor_nodes_and_quorum(self) -> None:
         """Periodically detect new nodes, fail calls if the quorum is lost, and reopen a failed replica."""

@@ -50,7 +50,7 @@ class CopyFence:
             if not self.is_pending:
                 return
             await self._engine.node.barrier()
-            self._check_members()  # a leader of 0.2.0 would pass the skip to outdated voters, which then stop
+            self._check_members()  # an outdated voter could not apply the skip
             state = self._engine.keyspace
             try:
                 await self._engine.skip_to(revision_after_gap(state.revision, time.time(), state.skipped_to))

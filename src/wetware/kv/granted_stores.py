@@ -75,7 +75,7 @@ async def remade_stores(capabilities: Mapping[str, Client | Server], session: Se
     """Return a replacement for each store among `capabilities` that the node of `session` can remake."""
     remade: dict[str, Client] = {}
     for name, held in capabilities.items():
-        # The node has no origin if it is older, or if its policy has leashed the store or grants none.
+        # The node has no origin if its policy has leashed the store or grants none.
         if (derivation := _derivation_of(held)) is not None and session.local.store_origin:
             own = StoreClient(hook_of(next(each.client for each in session.extra if each.name == "store")))
             origin, prefix, read_only = derivation

@@ -32,14 +32,13 @@ class InternalRecords(Store):
     writes may fill the store as far as `space` allows.
     """
 
-    __slots__ = ("_engine", "_service", "_space", "require_version")
+    __slots__ = ("_engine", "_service", "_space")
 
     def __init__(self, service: StoreService[Any], space: Space = Space.NEW_DATA) -> None:
         super().__init__(service.internal_handle("", amend=lambda wanted: wanted._replace(space=space)))
         self._engine = service.engine
         self._service = service
         self._space = space
-        self.require_version = service.require_version
 
     def with_space(self, space: Space) -> InternalRecords:
         """Return a handle for the same records, whose writes use `space`."""

@@ -24,11 +24,6 @@ from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_fence import CopyFence, FencedClientServer
 from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
-from wetware.kv.core.pre_upgrade_voters import (
-    MAX_UPTIME_TO_RECORD_VOTERS_SECONDS,
-    MIN_UPTIME_TO_RECORD_VOTERS_SECONDS,
-    select_pre_upgrade_voters,
-)
 from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
@@ -80,9 +75,6 @@ class LocalReplica:
         self.divergences = 0
         self.abandoned_revision = 0
         self.is_stopped = False
-        self._upgraded = False
-        self._ever_granted_members: set[int] = set()
-        self._pre_upgrade_voters: dict[int, str] = {}
         self._closed_state = ReplicaState()
         self._directory = None if data is None else ReplicaDirectory(data)
         self._identity: Identity | None = None
@@ -96,7 +88,6 @@ class LocalReplica:
     async def open(self) -> None:
         """Open the replica, if there is one."""
         if self._directory is not None and self._directory.identity() is not None:
-            self._upgraded = not self._directory.history()  # earlier versions wrote no history
             await self.open_or_create()
 
     def join(self, neighbours: StoreNeighbours) -> None:
@@ -299,7 +290,6 @@ class LocalReplica:
         await engine.start()
         self._identity, self.engine = identity, engine
         self.fence = CopyFence(engine, self._directory, self.check_no_replica_is_outdated)
-        self._pre_upgrade_voters = self._directory.pre_upgrade_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
 
@@ -312,41 +302,7 @@ class LocalReplica:
                 self._identity.store, self.engine, self._neighbours, lambda: guard.history, self._hand_over
             )
             self._leader_task = asyncio.create_task(self.leader.run(), name="duties of the store's leader")
-            self._allow_pre_upgrade_voters_to_connect()
             self._neighbours.announce()
-
-    def _allow_pre_upgrade_voters_to_connect(self) -> None:
-        """Let voters from before an upgrade connect without the `peering` grant, while they remain voters.
-
-        See `core/pre_upgrade_voters.py`.
-        """
-        if self._neighbours is not None and self.engine is not None and self._identity is not None:
-            store, voters = self._identity.store, self.engine.node.status().voters
-            self._neighbours.pre_upgrade_voters = {
-                peer: (store, member) for member, peer in self._pre_upgrade_voters.items() if member in voters
-            }
-
-    def _record_pre_upgrade_voters(self, store: str, neighbours: StoreNeighbours) -> None:
-        recording = (
-            self._upgraded
-            and MIN_UPTIME_TO_RECORD_VOTERS_SECONDS
-            <= neighbours.uptime
-            <= MAX_UPTIME_TO_RECORD_VOTERS_SECONDS
-        )
-        if self._directory is None or self.engine is None or not (recording or self._pre_upgrade_voters):
-            return
-        previous, claims, granted = (
-            self._pre_upgrade_voters,
-            neighbours.claimed_member_ids(store),
-            neighbours.admitted_peers(),
-        )
-        # Otherwise a voter whose grant is revoked within the recording period would keep its vote.
-        self._ever_granted_members |= {member for peer, member in claims.items() if peer in granted}
-        voters = {*self.engine.node.status().voters} - self._ever_granted_members if recording else ()
-        self._pre_upgrade_voters = select_pre_upgrade_voters(previous, voters, claims, granted)
-        self._allow_pre_upgrade_voters_to_connect()
-        if self._pre_upgrade_voters != previous:
-            self._directory.save_pre_upgrade_voters(self._pre_upgrade_voters)
 
     async def recover(self, content: bytes = b"") -> str:
         """Start a new store with the data of this node's replica, and return the new store's id.
@@ -410,7 +366,6 @@ class LocalReplica:
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
-        self._record_pre_upgrade_voters(mine.store, neighbours)
         if guard.is_connected_to_revoked_node:
             await self._retire_replica(guard, None)
             return
@@ -451,7 +406,7 @@ class LocalReplica:
                 self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
             else:
                 self._directory.move_to_backup()
-            self._identity, self._neighbours.pre_upgrade_voters = None, {}
+            self._identity = None
             self._neighbours.announce()
 
 

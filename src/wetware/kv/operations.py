@@ -7,7 +7,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.cluster.core.versions import check_cluster_version
+from wetware.cluster.core.versions import nodes_before
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core import keyspace
 from wetware.kv.core.group import (
@@ -167,10 +167,10 @@ class Operations:
         problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
         return {"store": ETCD_STORE_ID, "nodes": rows, "problems": problems}
 
-    async def require_version(self, needs: Version, feature: str) -> None:
-        """See `StoreService.require_version`."""
+    async def nodes_before(self, version: Version) -> list[str]:
+        """See `StoreService.nodes_before`."""
         await self._neighbours.wait_for_discovery()  # an older node may not have been heard yet
-        check_cluster_version(self._neighbours.granted_heartbeats(), needs, feature)
+        return nodes_before(self._neighbours.granted_heartbeats(), version)
 
     def _refuse_if_etcd(self, command: str) -> None:
         if (self._store.replica_state or ReplicaState()).store == ETCD_STORE_ID:

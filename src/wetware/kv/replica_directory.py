@@ -4,7 +4,6 @@
         identity        the ids of the store, of the member, and of the stores that it has replaced
         log/            the member's durable log, with its snapshots
         history         the starts of all members (`core/history.py`)
-        inherited       voters that predate the check of the policy (`core/pre_upgrade_voters.py`)
         place           the inode and the path of this directory, which differ in a copy
         copied          present in a copy, until the store's bucket has been told (`bucket/collector.py`)
         unskipped       present in a copy, until the store has skipped revisions (`copy_fence.py`)
@@ -36,7 +35,6 @@ from wetware.raft.log import DurableLog
 from wetware.raft.log.errors import CorruptLogError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from pathlib import Path
 
 __all__ = ["Identity", "ReplicaDirectory", "new_incarnation_token", "new_member_id", "new_store_id"]
@@ -169,21 +167,6 @@ class ReplicaDirectory:
                 os.close(descriptor)
         except OSError as error:
             raise LocalError(f"cannot sync {self._path}: {error.strerror}") from error
-
-    def pre_upgrade_voters(self) -> dict[int, str]:
-        """Read the voters that were kept from before an upgrade, as peer ids by member id.
-
-        Damaged lines are skipped.
-        """
-        path = self._path / "inherited"
-        lines = read_private(path).decode("ascii", errors="replace").splitlines() if path.exists() else []
-        pairs = (line.partition(" ") for line in lines)
-        return {int(member): peer for member, _, peer in pairs if member.isdigit()}
-
-    def save_pre_upgrade_voters(self, voters: Mapping[int, str]) -> None:
-        """Write the voters that were kept from before an upgrade. Raises `LocalError` on failure."""
-        lines = (f"{member} {peer}\n" for member, peer in voters.items())
-        write_private(self._path / "inherited", "".join(lines).encode(), replace=True)
 
     def record_place(self) -> bool:
         """Record where the directory is. Return whether it was copied or moved since the last call.

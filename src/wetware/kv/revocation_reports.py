@@ -54,6 +54,6 @@ class RevocationReports:
             except BrokenError, LimitError:  # it is unreachable or overloaded
                 unsent.setdefault(account, reason)
                 await asyncio.sleep(retry.wait())
-            except WetwareError:  # a node of 0.4 or without a store, which has remade none
+            except WetwareError:  # a node without a store, which has remade none
                 break
         del self._unsent[peer]

@@ -89,8 +89,6 @@ class StoreNeighbours:
         self._all_records = records
         self._admits = admits
         self._logged_problems: set[str] = set()
-        self.pre_upgrade_voters: Mapping[str, tuple[str, int]] = {}
-        """The voters that are admitted without the `peering` grant: (store id, member id) by peer id."""
         self.me = peers.me.text
         self.start = start
         self.ns = ns
@@ -108,8 +106,7 @@ class StoreNeighbours:
         return [
             each
             for each in self._all_records()
-            if (self._has_peering_grant(each) or self._is_pre_upgrade_voter(each))
-            and is_outdated(each.beat) == outdated
+            if self._has_peering_grant(each) and is_outdated(each.beat) == outdated
         ]
 
     def outdated_replicas(self) -> dict[str, ReplicaState]:
@@ -123,13 +120,6 @@ class StoreNeighbours:
     def _has_peering_grant(self, record: Record) -> bool:
         return record.beat.peer == self._peers.me or self._admits(record.beat.peer)
 
-    def _is_pre_upgrade_voter(self, record: Record) -> bool:
-        expected = self.pre_upgrade_voters.get(record.beat.peer.text)
-        return (
-            expected is not None
-            and (ReplicaState.from_meta(record.beat.meta) or ReplicaState())[:2] == expected
-        )
-
     def granted_heartbeats(self) -> list[Heartbeat]:
         """Return the heartbeats of the live nodes that have the `peering` grant, even of outdated ones."""
         return [each.beat for each in self._all_records() if self._has_peering_grant(each)]
@@ -137,11 +127,6 @@ class StoreNeighbours:
     def admitted_peers(self) -> set[str]:
         """Return this node and all live nodes that have the `peering` grant and are not outdated."""
         return {beat.peer.text for beat in self.granted_heartbeats() if not is_outdated(beat)}
-
-    def claimed_member_ids(self, store: str) -> dict[str, int]:
-        """Return the member id that each live node claims in a store, whether or not it is admitted."""
-        copies = {each.beat.peer.text: ReplicaState.from_meta(each.beat.meta) for each in self._all_records()}
-        return {peer: copy.member for peer, copy in copies.items() if copy and copy.store == store}
 
     @property
     def uptime(self) -> float:
@@ -162,9 +147,7 @@ class StoreNeighbours:
         missing = [each for each in self._all_records() if not self._has_peering_grant(each)]
         outdated = [each.beat.peer.text for each in self._records(outdated=True)]
         problems = [describe_outdated(outdated)] if outdated else []
-        for record in sorted(missing, key=lambda each: not self._is_pre_upgrade_voter(each))[
-            :MAX_POLICY_PROBLEMS
-        ]:
+        for record in missing[:MAX_POLICY_PROBLEMS]:
             peer = record.beat.peer.text
             name = self.name(peer)
             node = f"node {peer} ({name!r})" if name else f"node {peer}"
@@ -172,17 +155,10 @@ class StoreNeighbours:
                 "any holder of the cluster key can start a node, so only if this one is yours, "
                 f'set grant = "all" under [accounts."{peer}"] in the policy of every node'
             )
-            if self._is_pre_upgrade_voter(record):
-                problems.append(
-                    f"{node} lacks 'peering' in this node's policy, so it gets no work and is not asked for "
-                    "blobs, and stays a voter only because it was one before the upgrade: "
-                    f"{remedy}; otherwise run `ww kv remove {peer}`"
-                )
-            else:
-                problems.append(
-                    f"{node} takes no part in the store, and requests through it fail, because this node's "
-                    f"policy does not grant it 'peering': {remedy}; otherwise have it stopped"
-                )
+            problems.append(
+                f"{node} takes no part in the store, and requests through it fail, because this node's "
+                f"policy does not grant it 'peering': {remedy}; otherwise have it stopped"
+            )
         return problems
 
     def log_problems(self, others: Iterable[str]) -> None:

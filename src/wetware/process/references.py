@@ -11,7 +11,6 @@ from typing import Final
 __all__ = ["LINK_REFERENCE_BYTES", "REFERENCE_BYTES", "link_reference"]
 
 LINK_REFERENCE_BYTES: Final = 20
-"""Not 16, which is the length of a whole reference of an older node."""
 REFERENCE_BYTES: Final = LINK_REFERENCE_BYTES + 16
 
 

@@ -24,7 +24,7 @@ def with_agent_defaults(
     Args:
         limits: The limits of a new or a resumed session.
         given: Those that the user has given. They stay as they are, so the node can refuse them.
-        ceiling: The policy's limits; None for a node that is too old to report them.
+        ceiling: The policy's limits; None if the session does not report them.
         saved: Those of the session that is resumed. If they name `files`, as these defaults do, none is
             raised, because an ordinary default among them was chosen.
     """

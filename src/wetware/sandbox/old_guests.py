@@ -1,7 +1,7 @@
 """Translates requests for the interpreters of releases up to 0.2.0, and their printed reports into replies.
 
-A saved session keeps its interpreter for ever, and a node of such a release starts new ones. They know only
-`source` and `values`. The source in this module uses the names of the versions that it is for.
+A saved session keeps its interpreter for ever. Those up to format 11 know only `source` and `values`.
+The source in this module uses the names of the versions that it is for.
 
 Invariants:
 

@@ -86,8 +86,6 @@ _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 _MAX_CACHED_PATHS: Final = 100
 _MAX_CACHED_BUNDLES: Final = 4
 """Few, because a program with packages can take tens of megabytes."""
-_FURTHER_GUEST_MODULES: Final = frozenset({"annotationlib", "compression", "wetware"})
-"""The modules of every guest that the standard library of an older host lacks."""
 MAX_CACHED_PROGRAMS: Final = 200
 
 
@@ -179,7 +177,7 @@ def _check_modules_exist(program: Path, modules: bytes) -> None:
 def check_modules_in(paths: Iterable[str], modules: bytes) -> None:
     """Refuse `imports` that a program lacks, as shared mode does. For an isolated run, a node only logs."""
     known = {path.partition("/")[0].partition(".")[0] for path in paths}
-    known |= sys.stdlib_module_names | _FURTHER_GUEST_MODULES
+    known |= sys.stdlib_module_names | {"wetware"}
     for name in modules.decode().split():
         # The private modules of the standard library differ between versions.
         if (package := name.partition(".")[0]) not in known and not package.startswith("_"):

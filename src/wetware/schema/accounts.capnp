@@ -8,7 +8,7 @@ interface Accounts {
 
   list @1 () -> (accounts :List(Account), sharedTenants :List(Text));
   # List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
-  # the tenants that may run in shared mode, including the policy's default; it is empty before 0.4.0.
+  # the tenants that may run in shared mode, including the policy's default.
 
   purge @2 (id :Text) -> ();
   # Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and
@@ -37,7 +37,7 @@ interface Monitor {
 
   list @1 (kind :Text, account :Text, name :Text, state :Text, search :Text, offset :UInt32, sort :Text) -> (json :Text);
   # One page of queues, jobs, services, functions, schedules, sandboxes or problems. An empty filter matches everything.
-  # `sort` is a column, after "-" for descending order. The reply repeats it, unless the node is older than 0.5.
+  # `sort` is a column, after "-" for descending order. The reply repeats it.
 
   work @2 (account :Text) -> (records :Capability, blobs :Capability);
   # The `jobs` and `blobs` capabilities of an account. `blobs` is null if the account has none.

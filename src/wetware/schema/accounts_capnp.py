@@ -146,7 +146,7 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     @_rt.method(1)
     def list(self) -> Accounts_ListResults_Promise:
         """List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
-        the tenants that may run in shared mode, including the policy's default; it is empty before 0.4.0.
+        the tenants that may run in shared mode, including the policy's default.
         """
         ...
     @_rt.method(2)
@@ -306,7 +306,7 @@ class Monitor(_rt.Client, id=0x97db3dbdbefca72a):
     @_rt.method(1)
     def list(self, **params: _rt.Unpack[Monitor_ListParams_Fields]) -> Monitor_ListResults_Promise:
         """One page of queues, jobs, services, functions, schedules, sandboxes or problems. An empty filter matches everything.
-        `sort` is a column, after "-" for descending order. The reply repeats it, unless the node is older than 0.5.
+        `sort` is a column, after "-" for descending order. The reply repeats it.
         """
         ...
     @_rt.method(2)

@@ -22,7 +22,6 @@ class Reply(_rt.StructReader, size=(0, 4), id=0x9804270d4686ea08):
     result: _rt.Data = _rt.at(0)
     raised: _rt.Text = _rt.at(1)
     message: _rt.Text = _rt.at(2)
-    message_ = message
     traceback: _rt.Text = _rt.at(3)
     @staticmethod
     def new(**fields: _rt.Unpack[Reply_Fields]) -> Reply_Builder:
@@ -505,7 +504,7 @@ class Turns_Server(_rt.Server, client=Turns):
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Reply_Fields = _rt.TypedDict("Reply_Fields", {
-        "result": "_rt.Bytes", "raised": "str", "message": "str", "message_": "str", "traceback": "str",
+        "result": "_rt.Bytes", "raised": "str", "message": "str", "traceback": "str",
     }, total=False)
     Request_Fields = _rt.TypedDict("Request_Fields", {
         "name": "str", "key": "str", "method": "str", "arguments": "_rt.Bytes", "id": "str", "stamp": "int",

@@ -192,7 +192,6 @@ class Snapshot(_rt.Client, id=0xcafb8ef0c9fbf5c9):
     def read(self) -> Snapshot_ReadResults_Promise:
         """The next items; empty at the end. Keys that belong to a lease are left out."""
         ...
-    read_ = read
     @_rt.method(1)
     def blobs(self, **params: _rt.Unpack[Snapshot_BlobsParams_Fields]) -> Snapshot_BlobsResults_Promise:
         """After the last chunk, return a page of the blobs that the items reference; empty at the end. The numbers count
@@ -205,7 +204,6 @@ class Snapshot(_rt.Client, id=0xcafb8ef0c9fbf5c9):
         ...
 class Snapshot_Server(_rt.Server, client=Snapshot):
     __slots__ = ()
-    _second_names = {'read': ('read_', {})}
     @_rt.abstractmethod
     async def read(
         self, *, context: _rt.CallContext,

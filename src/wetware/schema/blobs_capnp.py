@@ -403,7 +403,6 @@ class Blobs(BlobSource, id=0x801c86cc20e06a2a):
         single-file blob.
         """
         ...
-    read_ = read
     @_rt.method(6)
     def upload(self) -> Blobs_UploadResults_Promise:
         """Create a blob from streamed content, for programs that do not compute the hashes themselves."""
@@ -430,7 +429,6 @@ class Blobs(BlobSource, id=0x801c86cc20e06a2a):
         ...
 class Blobs_Server(BlobSource_Server, client=Blobs):
     __slots__ = ()
-    _second_names = {'read': ('read_', {})}
     @_rt.abstractmethod
     async def fetch(
         self, *, cid: memoryview, source: BlobSource, progress: Progress, pin: bool, name: str,

@@ -5,9 +5,9 @@
 # are the same.
 
 interface Signer {
-  sign @0 (challenge :Data) -> (signed :Data, sendsDialKey :Bool);
-  # Set `sendsDialKey` if you pass `Session.dialKey` to `dialPeer`. Otherwise every `dialPeer` on this
-  # connection counts as yours, even one that you forward for a program.
+  sign @0 (challenge :Data) -> (signed :Data, sendsDialKey :Bool, release :Text);
+  # Set `sendsDialKey`. Otherwise a node of 0.5.0 counts every `dialPeer` on this connection as yours, even one
+  # that you forward for a program. `release` is the client's version of wetware, such as "0.6"; empty before that.
 }
 
 struct Heartbeat {

@@ -25,11 +25,12 @@ class Signer_SignParams(_rt.StructReader, size=(0, 1), id=0xb2250c16d3064727):
         return _rt.new_message(Signer_SignParams_Builder, fields)
 class Signer_SignParams_Builder(Signer_SignParams, _rt.StructBuilder): __slots__ = ()
 
-class Signer_SignResults(_rt.StructReader, size=(1, 1), id=0xf00b0072c6dcfae7):
+class Signer_SignResults(_rt.StructReader, size=(1, 2), id=0xf00b0072c6dcfae7):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Signer_SignResults_Builder"
     signed: _rt.Data = _rt.at(0)
     sends_dial_key: _rt.Bool = _rt.at(0)
+    release: _rt.Text = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Signer_SignResults_Fields]) -> Signer_SignResults_Builder:
         return _rt.new_message(Signer_SignResults_Builder, fields)
@@ -43,8 +44,8 @@ class Signer(_rt.Client, id=0xf1f2e144cec1f2bc):
     Server: _rt.TypeAlias = "Signer_Server"
     @_rt.method(0)
     def sign(self, **params: _rt.Unpack[Signer_SignParams_Fields]) -> Signer_SignResults_Promise:
-        """Set `sendsDialKey` if you pass `Session.dialKey` to `dialPeer`. Otherwise every `dialPeer` on this
-        connection counts as yours, even one that you forward for a program.
+        """Set `sendsDialKey`. Otherwise a node of 0.5.0 counts every `dialPeer` on this connection as yours, even one
+        that you forward for a program. `release` is the client's version of wetware, such as "0.6"; empty before that.
         """
         ...
 class Signer_Server(_rt.Server, client=Signer):
@@ -480,7 +481,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "challenge": "_rt.Bytes | None",
     }, total=False)
     Signer_SignResults_Fields = _rt.TypedDict("Signer_SignResults_Fields", {
-        "signed": "_rt.Bytes", "sends_dial_key": "bool",
+        "signed": "_rt.Bytes", "sends_dial_key": "bool", "release": "str",
     }, total=False)
     Heartbeat_Fields = _rt.TypedDict("Heartbeat_Fields", {
         "ttl": "int", "server": "int", "host": "str", "meta": "_rt.Iterable[str]", "epoch": "int",

@@ -28,23 +28,20 @@ struct Session {
     host @2 :Text;
     # The host name, as reported by the operating system.
     revision @7 :UInt16;
-    # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    # `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    # 4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes;
-    # 6 adds `Process.treeStatus`, and the readiness settings of services.
+    # Always 6. Clients of 0.5.0 refuse a node with a lower number.
     coreOnly @9 :Bool;
     # True if the node runs without the built-in features, such as the key-value store and jobs.
     maxOutput @10 :UInt64;
     maxDeadline @11 :Float64;
-    # The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.
+    # The policy's limits for each process of the logged-in account. 0 for none.
     restrictsNodes @13 :Bool;
     # True if the policy accepts only the nodes that it lists. A client then fails over only to those.
     maxLimits @14 :Limits;
-    # The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.
+    # The highest `memory`, `descriptors` and `files` that the account may ask for.
     release @15 :Text;
-    # The node's version, such as "0.4". Empty from nodes before 0.4.
+    # The node's version, such as "0.6".
     storeOrigin @16 :Text;
-    # Describes the extra `store` for `Store.remake`. Empty if that is leashed, and from nodes before 0.5.
+    # Describes the extra `store` for `Store.remake`. Empty if that is leashed.
   }
 
   view @3 :Cluster.View;
@@ -53,7 +50,7 @@ struct Session {
   extra @6 :List(Extra);
   # Additional named capabilities of any type.
   accounts @8 :Capability;
-  # An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.
+  # An `accounts.capnp:Accounts` for the logged-in account. Null for guests.
   dialKey @12 :Data;
   # A secret for `Executor.dialPeer` and `describe`. Only a client's session has it; never give it to a program.
 
@@ -84,14 +81,13 @@ interface Executor {
   # Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
   # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
   # `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
-  # A client that has logged in without `sendsDialKey` needs no key on the connection of that login.
 
   spawn @5 (request :SpawnRequest)
     -> (process :Process.Process, isolated :Bool, end :End, started :Started, sandbox :Capability);
   # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
   # if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
   # is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
-  # `process`, and saves a call of `Process.info`; it is null from older nodes.
+  # `process`, and saves a call of `Process.info`.
 
   find @6 (pid :UInt32, ended :Bool) -> (process :Process.Process);
   # Return a live or detached process that is visible to the caller; with `ended`, also any other that the
@@ -128,7 +124,7 @@ interface Executor {
   describe @14 (pid :UInt32, time :Int64, dialKey :Data) -> (json :Text);
   # Return the relatives, limits, grants and open calls of the live process with this pid and `Info.time`, as
   # in `ww describe --json`. Only for clients of its account, and operators, who prove with `Session.dialKey`
-  # that they are not programs. Nodes before 0.5 lack it.
+  # that they are not programs.
 }
 
 interface State {
@@ -192,12 +188,11 @@ struct SpawnRequest {
   state @21 :State;
   # Resume from this snapshot instead of starting a program.
   sandbox @22 :Bool;
-  # Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
-  # from older nodes.
+  # Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program.
   retainStdout @23 :Bool;
   retainStderr @24 :Bool;
   # If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
-  # stream that is inherited from a process which discards it. Older nodes ignore these fields.
+  # stream that is inherited from a process which discards it.
 
   node @25 :Text;
   # The peer id of the node on which a process wants its child to run; by default its own. Another node needs
@@ -207,20 +202,19 @@ struct SpawnRequest {
   # With `lineage.parent`, the process ends when the `Executor` is released, even if its `Process` is held.
   reuseLabel @27 :Text;
   # With `isolated`: the operating-system process may be one that the account has used, or will use, for the
-  # same program with the same label. The sender must give different labels to different grants. Older nodes
-  # ignore this field, and use a new process.
+  # same program with the same label. The sender must give different labels to different grants.
   mayShare @28 :Bool;
   # With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
-  # policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
+  # policy or the caller's isolation forbids that.
   modulesOf @29 :State;
   # Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
-  # to get those files. Older nodes ignore this field.
+  # to get those files.
   needsMain @30 :Bool;
   # The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
-  # implies this. Older nodes refuse every such component.
+  # implies this.
 
   logPipes @31 :Bool;
-  # Retain the last bytes of a `pipe` for `Process.log`, even after they were read. Older nodes ignore this.
+  # Retain the last bytes of a `pipe` for `Process.log`, even after they were read.
 
   struct Directory {
     path @0 :Text;

@@ -127,19 +127,15 @@ class Session_Local(_rt.StructReader, size=(4, 11), id=0xbce33359b4dd6c02):
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
     server: _rt.UInt64 = _rt.at(0, doc="""The random number that the node chose when it started.""")
     host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
-    revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
-    `wetware.guest.granted` in Python programs; 2 adds subprocesses; 3 adds children on other nodes;
-    4 adds `Limits.named`; 5 lists and dials only the members that the policy accepts as nodes;
-    6 adds `Process.treeStatus`, and the readiness settings of services.
-    """)
+    revision: _rt.UInt16 = _rt.at(4, doc="""Always 6. Clients of 0.5.0 refuse a node with a lower number.""")
     core_only: _rt.Bool = _rt.at(80, doc="""True if the node runs without the built-in features, such as the key-value store and jobs.""")
     max_output: _rt.UInt64 = _rt.at(2)
-    max_deadline: _rt.Float64 = _rt.at(3, doc="""The policy's limits for each process of the logged-in account. 0 for none, and from older nodes.""")
+    max_deadline: _rt.Float64 = _rt.at(3, doc="""The policy's limits for each process of the logged-in account. 0 for none.""")
     restricts_nodes: _rt.Bool = _rt.at(81, doc="""True if the policy accepts only the nodes that it lists. A client then fails over only to those.""")
-    max_limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(8, doc="""The highest `memory`, `descriptors` and `files` that the account may ask for. Null from older nodes.""")
+    max_limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(8, doc="""The highest `memory`, `descriptors` and `files` that the account may ask for.""")
     has_max_limits = _rt.has("max_limits")
-    release: _rt.Text = _rt.at(9, doc="""The node's version, such as "0.4". Empty from nodes before 0.4.""")
-    store_origin: _rt.Text = _rt.at(10, doc="""Describes the extra `store` for `Store.remake`. Empty if that is leashed, and from nodes before 0.5.""")
+    release: _rt.Text = _rt.at(9, doc="""The node's version, such as "0.6".""")
+    store_origin: _rt.Text = _rt.at(10, doc="""Describes the extra `store` for `Store.remake`. Empty if that is leashed.""")
 class Session_Local_Builder(Session_Local, _rt.StructBuilder):
     __slots__ = ()
     init_max_limits: _rt.InitStruct[Limits_Builder] = _rt.init("max_limits")
@@ -155,7 +151,7 @@ class Session(_rt.StructReader, size=(4, 11), id=0xc65521f186b6e059):
     exec: _rt.Interface[Executor, Executor_Server] = _rt.at(3)
     cap_store: _rt.Interface[capstore_capnp.CapStore, capstore_capnp.CapStore_Server] = _rt.at(4)
     extra: _rt.StructList[Session_Extra, Session_Extra_Builder, Session_Extra_Fields] = _rt.at(5, doc="""Additional named capabilities of any type.""")
-    accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.""")
+    accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the logged-in account. Null for guests.""")
     dial_key: _rt.Data = _rt.at(7, doc="""A secret for `Executor.dialPeer` and `describe`. Only a client's session has it; never give it to a program.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Session_Fields]) -> Session_Builder:
@@ -565,7 +561,6 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         """Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
         null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`. Without the account's
         `Session.dialKey`, the caller counts as a program, and gets only the capabilities meant for programs.
-        A client that has logged in without `sendsDialKey` needs no key on the connection of that login.
         """
         ...
     @_rt.method(5)
@@ -573,7 +568,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
         """Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
         if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
         is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
-        `process`, and saves a call of `Process.info`; it is null from older nodes.
+        `process`, and saves a call of `Process.info`.
         """
         ...
     @_rt.method(6)
@@ -626,7 +621,7 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     def describe(self, **params: _rt.Unpack[Executor_DescribeParams_Fields]) -> Executor_DescribeResults_Promise:
         """Return the relatives, limits, grants and open calls of the live process with this pid and `Info.time`, as
         in `ww describe --json`. Only for clients of its account, and operators, who prove with `Session.dialKey`
-        that they are not programs. Nodes before 0.5 lack it.
+        that they are not programs.
         """
         ...
 class Executor_Server(_rt.Server, client=Executor):
@@ -837,12 +832,10 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     isolated: _rt.Bool = _rt.at(67, doc="""Run it in its own confined operating-system process, as a second isolation layer.""")
     soon: _rt.Bool = _rt.at(68, doc="""Wait briefly for the process to end and return its result, so that a short run needs only one call.""")
     state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Resume from this snapshot instead of starting a program.""")
-    sandbox: _rt.Bool = _rt.at(69, doc="""Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program, and
-    from older nodes.
-    """)
+    sandbox: _rt.Bool = _rt.at(69, doc="""Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program.""")
     retain_stdout: _rt.Bool = _rt.at(70)
     retain_stderr: _rt.Bool = _rt.at(71, doc="""If the stream is `null` or `inherit`, retain its last bytes for `Process.log`. Nothing is retained of a
-    stream that is inherited from a process which discards it. Older nodes ignore these fields.
+    stream that is inherited from a process which discards it.
     """)
     node: _rt.Text = _rt.at(12, doc="""The peer id of the node on which a process wants its child to run; by default its own. Another node needs
     an executor from `narrowed(cluster = true)` or a node-wide one, and excludes `detached`, `parent`, `state`
@@ -851,19 +844,18 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     lineage: _rt.Struct[process_capnp.Lineage, process_capnp.Lineage_Builder, process_capnp.Lineage_Fields] = _rt.at(13, doc="""With `lineage.parent`, the process ends when the `Executor` is released, even if its `Process` is held.""")
     has_lineage = _rt.has("lineage")
     reuse_label: _rt.Text = _rt.at(14, doc="""With `isolated`: the operating-system process may be one that the account has used, or will use, for the
-    same program with the same label. The sender must give different labels to different grants. Older nodes
-    ignore this field, and use a new process.
+    same program with the same label. The sender must give different labels to different grants.
     """)
     may_share: _rt.Bool = _rt.at(72, doc="""With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
-    policy or the caller's isolation forbids that. Older nodes ignore this field, and always isolate.
+    policy or the caller's isolation forbids that.
     """)
     modules_of: _rt.Interface[State, State_Server] = _rt.at(15, doc="""Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
-    to get those files. Older nodes ignore this field.
+    to get those files.
     """)
     needs_main: _rt.Bool = _rt.at(73, doc="""The caller will wait for the process to end, so refuse a component that would only wait for calls. `soon`
-    implies this. Older nodes refuse every such component.
+    implies this.
     """)
-    log_pipes: _rt.Bool = _rt.at(74, doc="""Retain the last bytes of a `pipe` for `Process.log`, even after they were read. Older nodes ignore this.""")
+    log_pipes: _rt.Bool = _rt.at(74, doc="""Retain the last bytes of a `pipe` for `Process.log`, even after they were read.""")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)

@@ -13,5 +13,5 @@ interface Gateway {
 
   visit @2 (credential :Text, sandbox :Text) -> (account :Text, methods :Capability, ports :Capability);
   # Like `open`, for only the `Ports` of one sandbox (`sandbox.capnp`). The credential is its traffic token or
-  # its access token, or empty if the sandbox is public. Since 0.4.0.
+  # its access token, or empty if the sandbox is public.
 }

@@ -100,7 +100,7 @@ class Gateway(_rt.Client, id=0x886946de3153d558):
     @_rt.method(2)
     def visit(self, **params: _rt.Unpack[Gateway_VisitParams_Fields]) -> Gateway_VisitResults_Promise:
         """Like `open`, for only the `Ports` of one sandbox (`sandbox.capnp`). The credential is its traffic token or
-        its access token, or empty if the sandbox is public. Since 0.4.0.
+        its access token, or empty if the sandbox is public.
         """
         ...
 class Gateway_Server(_rt.Server, client=Gateway):

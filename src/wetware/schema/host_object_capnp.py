@@ -37,7 +37,6 @@ class HostObject_CallResults(_rt.StructReader, size=(0, 7), id=0xc4978e26abd276c
     result: _rt.Data = _rt.at(0)
     raised: _rt.Text = _rt.at(1)
     message: _rt.Text = _rt.at(2)
-    message_ = message
     handles: _rt.InterfaceList[HostObject, HostObject_Server] = _rt.at(3)
     shape: _rt.Data = _rt.at(4)
     traceback: _rt.Text = _rt.at(5)
@@ -102,7 +101,6 @@ class GuestCalls_TakeReplyResults(_rt.StructReader, size=(0, 4), id=0xfe704b6354
     result: _rt.Data = _rt.at(0)
     raised: _rt.Text = _rt.at(1)
     message: _rt.Text = _rt.at(2)
-    message_ = message
     handles: _rt.InterfaceList[HostObject, HostObject_Server] = _rt.at(3)
     @staticmethod
     def new(**fields: _rt.Unpack[GuestCalls_TakeReplyResults_Fields]) -> GuestCalls_TakeReplyResults_Builder:
@@ -155,7 +153,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "shapes": "_rt.Bytes | None", "parts": "_rt.Bytes | None", "accepts_parts": "bool",
     }, total=False)
     HostObject_CallResults_Fields = _rt.TypedDict("HostObject_CallResults_Fields", {
-        "result": "_rt.Bytes", "raised": "str", "message": "str", "message_": "str",
+        "result": "_rt.Bytes", "raised": "str", "message": "str",
         "handles": "_rt.Iterable[HostObject | HostObject_Server | None]", "shape": "_rt.Bytes",
         "traceback": "str", "parts": "_rt.Bytes",
     }, total=False)
@@ -163,7 +161,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "number": "int",
     }, total=False)
     GuestCalls_TakeReplyResults_Fields = _rt.TypedDict("GuestCalls_TakeReplyResults_Fields", {
-        "result": "_rt.Bytes", "raised": "str", "message": "str", "message_": "str",
+        "result": "_rt.Bytes", "raised": "str", "message": "str",
         "handles": "_rt.Iterable[HostObject | HostObject_Server | None]",
     }, total=False)
     GuestCalls_SetIdleParams_Fields = _rt.TypedDict("GuestCalls_SetIdleParams_Fields", {

@@ -18,14 +18,13 @@ interface Sandboxes {
     -> (infos :List(Data), next :Text, byAge :Bool);
   # Return a page, ordered by id. `next` is the following page's `after`, or empty.
   # With `byAge`, the order is that of `position_of` in `kept/records.py`, and named sessions are left out.
-  # An older node ignores that parameter, and so does not repeat it in the results.
 
   open @2 (id :Text, confirms :Bool, known :Text, reported :Text, knownLosses :List(UInt32),
            reportedLosses :List(UInt32)) -> (sandbox :KeptSandbox);
   # If the account has no such sandbox, the calls on the result fail.
-  # With `confirms`, a loss is repeated until a client passes its number in `reportedLosses`; without, it is sent
-  # once. Files and commands do not fail for `knownLosses`, which the caller has yet to pass on. `reported` and
-  # `known` are the text of the same losses, which counts only without numbers, and for a node of 0.2.0.
+  # A loss is repeated until a client passes its number in `reportedLosses`. Files and commands do not fail for
+  # `knownLosses`, which the caller has yet to pass on. `reported` and `known` are the text of the same losses,
+  # which counts only without numbers. Set `confirms`: otherwise a node of 0.5.0 sends a loss only once.
 
   hold @3 (name :Text) -> (session :HeldSession, cid :Text, notice :Text, losses :Data);
   # Take the lease on a named session whose process the caller runs. `cid` is its last save, or empty.
@@ -56,9 +55,9 @@ interface KeptSandbox extends(Sandbox.Sandbox) {
   # Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet.
   # With `quiet`, an interpreter that reports an "error" does not also print its traceback.
   # With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
-  # variables end with it. An older node runs `source`, and does not set `usedEnv`.
-  # With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
-  # With `omitFiles`, the outcome has no files. An older node sends them.
+  # variables end with it. `usedEnv` confirms that.
+  # With `exitCode`, `sys.exit` gives the snippet its code.
+  # With `omitFiles`, the outcome has no files.
 
   commands @8 () -> (commands :Data);
   # Return the running commands, as a JSON list of `CommandInfo`.
@@ -80,7 +79,7 @@ interface HeldSession {
   # save fails because of the bucket, the node keeps the state and the name, and saves it when the bucket is back.
 
   end @1 (delete :Bool) -> (deleted :Bool);
-  # Give up the name. With `delete`, also delete the session; a node of 0.2.0 does not.
+  # Give up the name. With `delete`, also delete the session.
 
   confirm @2 (process :Process.Process, files :Core.State, timeout :Float64) -> (frozen :Bool, warnings :Data);
   # Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
@@ -104,7 +103,7 @@ struct Outcome {
   memory @6 :UInt64;
   seconds @7 :Float64;
   notice @8 :Text;
-  # The text of `losses`, for a client of 0.2.0.
+  # Unused.
   losses @9 :Data;
   # JSON: the `Losses` of `sandbox/core/losses.py` that no client has acknowledged. Usually empty.
 }

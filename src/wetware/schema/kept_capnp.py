@@ -172,15 +172,14 @@ class Sandboxes(_rt.Client, id=0x97fcad31f2855335):
     def list(self, **params: _rt.Unpack[Sandboxes_ListParams_Fields]) -> Sandboxes_ListResults_Promise:
         """Return a page, ordered by id. `next` is the following page's `after`, or empty.
         With `byAge`, the order is that of `position_of` in `kept/records.py`, and named sessions are left out.
-        An older node ignores that parameter, and so does not repeat it in the results.
         """
         ...
     @_rt.method(2)
     def open(self, **params: _rt.Unpack[Sandboxes_OpenParams_Fields]) -> Sandboxes_OpenResults_Promise:
         """If the account has no such sandbox, the calls on the result fail.
-        With `confirms`, a loss is repeated until a client passes its number in `reportedLosses`; without, it is sent
-        once. Files and commands do not fail for `knownLosses`, which the caller has yet to pass on. `reported` and
-        `known` are the text of the same losses, which counts only without numbers, and for a node of 0.2.0.
+        A loss is repeated until a client passes its number in `reportedLosses`. Files and commands do not fail for
+        `knownLosses`, which the caller has yet to pass on. `reported` and `known` are the text of the same losses,
+        which counts only without numbers. Set `confirms`: otherwise a node of 0.5.0 sends a loss only once.
         """
         ...
     @_rt.method(3)
@@ -397,9 +396,9 @@ class KeptSandbox(sandbox_capnp.Sandbox, id=0xf8818186526acb00):
         """Run a snippet. `values` is plain data, or empty. Cancelling the call interrupts the snippet.
         With `quiet`, an interpreter that reports an "error" does not also print its traceback.
         With `env`, which is `SandboxOptions` with only variables, `envSource` runs instead of `source`, and the
-        variables end with it. An older node runs `source`, and does not set `usedEnv`.
-        With `exitCode`, `sys.exit` gives the snippet its code. An older node reports an exception.
-        With `omitFiles`, the outcome has no files. An older node sends them.
+        variables end with it. `usedEnv` confirms that.
+        With `exitCode`, `sys.exit` gives the snippet its code.
+        With `omitFiles`, the outcome has no files.
         """
         ...
     @_rt.method(8)
@@ -557,7 +556,7 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
         ...
     @_rt.method(1)
     def end(self, **params: _rt.Unpack[HeldSession_EndParams_Fields]) -> HeldSession_EndResults_Promise:
-        """Give up the name. With `delete`, also delete the session; a node of 0.2.0 does not."""
+        """Give up the name. With `delete`, also delete the session."""
         ...
     @_rt.method(2)
     def confirm(self, **params: _rt.Unpack[HeldSession_ConfirmParams_Fields]) -> HeldSession_ConfirmResults_Promise:
@@ -605,7 +604,7 @@ class Outcome(_rt.StructReader, size=(3, 7), id=0x9e8f0379a5aa896e):
     cpu: _rt.Float64 = _rt.at(0)
     memory: _rt.UInt64 = _rt.at(1)
     seconds: _rt.Float64 = _rt.at(2)
-    notice: _rt.Text = _rt.at(5, doc="""The text of `losses`, for a client of 0.2.0.""")
+    notice: _rt.Text = _rt.at(5, doc="""Unused.""")
     losses: _rt.Data = _rt.at(6, doc="""JSON: the `Losses` of `sandbox/core/losses.py` that no client has acknowledged. Usually empty.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Outcome_Fields]) -> Outcome_Builder:

@@ -29,7 +29,7 @@ interface Peering {
   #
   # `reference` identifies the local process. The other parameters describe the calling node's process.
   # Here, in `process` and in `LinkEnd.link`, `account` decides whose descriptions show the process's address.
-  # It is empty for the node itself, and from nodes before 0.5.
+  # It is empty for the node itself.
 
   offered @4 (reference :Data) -> (capability :Capability);
   # Return the capability that a local process provides (`Process.bootstrap`). `reference` is from

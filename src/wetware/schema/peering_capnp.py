@@ -331,7 +331,7 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
 
         `reference` identifies the local process. The other parameters describe the calling node's process.
         Here, in `process` and in `LinkEnd.link`, `account` decides whose descriptions show the process's address.
-        It is empty for the node itself, and from nodes before 0.5.
+        It is empty for the node itself.
         """
         ...
     @_rt.method(4)

@@ -78,8 +78,7 @@ interface Process {
   address @18 () -> (node :Data, reference :Data, pid :UInt32, lease :AddressLease);
   # Return the node's peer id, and a secret with which other nodes can look up the process. This grants
   # nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
-  # The secret stops working once this capability is revoked, or all its holders have released it. `lease` is
-  # null on an older node.
+  # The secret stops working once this capability is revoked, or all its holders have released it.
 
   log @19 (stderr :Bool, offset :UInt64, limit :UInt32, wait :Bool) -> (content :Data, offset :UInt64, ended :Bool);
   # Read captured output from `offset` without consuming it. With `wait`, block until output is available.
@@ -90,7 +89,7 @@ interface Process {
 
   stack @21 () -> (threads :List(CallStack), tasks :List(CallStack), truncated :Bool);
   # Return where each thread and asyncio task of a Python process is. With `truncated`, some are left out.
-  # Fails for other programs, and after the exit. Nodes before 0.4 do not implement it.
+  # Fails for other programs, and after the exit.
 }
 
 struct CallStack {
@@ -139,13 +138,13 @@ struct Info {
   node @11 :Text;
   # The peer id of its node; empty if the node is not in a cluster.
   usage @12 :Usage;
-  # The total usage of the process and its descendants. Null in listings, and from older nodes.
+  # The total usage of the process and its descendants. Null in listings.
   lineage @13 :Lineage;
   # Null unless the process is supervised, or its parent is on another node.
   waiting @14 :List(WaitingChild);
   # From the process's own `TreeStatus`.
   slowedAt @15 :Float64;
-  # The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has, and from older nodes.
+  # The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has.
 }
 
 struct TreeStatus {

@@ -500,8 +500,7 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     def address(self) -> Process_AddressResults_Promise:
         """Return the node's peer id, and a secret with which other nodes can look up the process. This grants
         nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
-        The secret stops working once this capability is revoked, or all its holders have released it. `lease` is
-        null on an older node.
+        The secret stops working once this capability is revoked, or all its holders have released it.
         """
         ...
     @_rt.method(19)
@@ -517,7 +516,7 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     @_rt.method(21)
     def stack(self) -> Process_StackResults_Promise:
         """Return where each thread and asyncio task of a Python process is. With `truncated`, some are left out.
-        Fails for other programs, and after the exit. Nodes before 0.4 do not implement it.
+        Fails for other programs, and after the exit.
         """
         ...
 class Process_Server(_rt.Server, client=Process):
@@ -673,12 +672,12 @@ class Info(_rt.StructReader, size=(7, 8), id=0xc3153fa5a13d8a26):
     reason: _rt.Struct[ExitReason, ExitReason_Builder, ExitReason_Fields] = _rt.at(3, doc="""Null until the process has ended.""")
     has_reason = _rt.has("reason")
     node: _rt.Text = _rt.at(4, doc="""The peer id of its node; empty if the node is not in a cluster.""")
-    usage: _rt.Struct[Usage, Usage_Builder, Usage_Fields] = _rt.at(5, doc="""The total usage of the process and its descendants. Null in listings, and from older nodes.""")
+    usage: _rt.Struct[Usage, Usage_Builder, Usage_Fields] = _rt.at(5, doc="""The total usage of the process and its descendants. Null in listings.""")
     has_usage = _rt.has("usage")
     lineage: _rt.Struct[Lineage, Lineage_Builder, Lineage_Fields] = _rt.at(6, doc="""Null unless the process is supervised, or its parent is on another node.""")
     has_lineage = _rt.has("lineage")
     waiting: _rt.StructList[WaitingChild, WaitingChild_Builder, WaitingChild_Fields] = _rt.at(7, doc="""From the process's own `TreeStatus`.""")
-    slowed_at: _rt.Float64 = _rt.at(6, doc="""The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has, and from older nodes.""")
+    slowed_at: _rt.Float64 = _rt.at(6, doc="""The value of `cpu` when isolation last slowed its subprocesses; 0 if it never has.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Info_Fields]) -> Info_Builder:
         return _rt.new_message(Info_Builder, fields)

@@ -9,7 +9,7 @@ using Process = import "process.capnp";
 using Tcp = import "tcp.capnp";
 
 interface Ports {
-  # Reaches the listeners on a sandbox's own loopback, and nothing else. Since 0.4.0.
+  # Reaches the listeners on a sandbox's own loopback, and nothing else.
 
   connect @0 (port :UInt16, request :Data, isVisitor :Bool)
     -> (connection :Tcp.Connection, errno :UInt16, reply :Data);
@@ -38,7 +38,7 @@ interface Sandbox extends(Ports) {
 
   timer @3 (seconds :Float64) -> (starved :Bool);
   # Return once the sandbox has had this time, without its waits for a CPU; or, with `starved`, at the bound on
-  # elapsed time (`host/run_clock.py`). A client times its steps with it. Since 0.4.0.
+  # elapsed time (`host/run_clock.py`). A client times its steps with it.
 }
 
 interface Command {

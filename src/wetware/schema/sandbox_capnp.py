@@ -43,7 +43,7 @@ class Ports_ConnectResults_Pipeline(_rt.Pipeline):
 class Ports_ConnectResults_Promise(Ports_ConnectResults_Pipeline, _rt.PendingCall[Ports_ConnectResults]): __slots__ = ()
 
 class Ports(_rt.Client, id=0x8c2f722c96923c30):
-    """Reaches the listeners on a sandbox's own loopback, and nothing else. Since 0.4.0."""
+    """Reaches the listeners on a sandbox's own loopback, and nothing else."""
     __slots__ = ()
     ConnectParams: _rt.TypeAlias = "Ports_ConnectParams"
     ConnectResults: _rt.TypeAlias = "Ports_ConnectResults"
@@ -200,7 +200,7 @@ class Sandbox(Ports, id=0xadb445bc97ae2831):
     @_rt.method(3)
     def timer(self, **params: _rt.Unpack[Sandbox_TimerParams_Fields]) -> Sandbox_TimerResults_Promise:
         """Return once the sandbox has had this time, without its waits for a CPU; or, with `starved`, at the bound on
-        elapsed time (`host/run_clock.py`). A client times its steps with it. Since 0.4.0.
+        elapsed time (`host/run_clock.py`). A client times its steps with it.
         """
         ...
 class Sandbox_Server(Ports_Server, client=Sandbox):
@@ -299,7 +299,6 @@ class Command(_rt.Client, id=0xdbbdf699f2cf7238):
     def read(self) -> Command_ReadResults_Promise:
         """Wait for output. The command blocks while its buffers are full."""
         ...
-    read_ = read
     @_rt.method(2)
     def signal(self, **params: _rt.Unpack[Command_SignalParams_Fields]) -> _rt.Empty_Promise:
         """Send a signal to the command's process group."""
@@ -312,7 +311,6 @@ class Command(_rt.Client, id=0xdbbdf699f2cf7238):
         ...
 class Command_Server(_rt.Server, client=Command):
     __slots__ = ()
-    _second_names = {'read': ('read_', {})}
     @_rt.abstractmethod
     async def write(
         self, *, content: memoryview, last: bool, context: _rt.CallContext,

@@ -8,7 +8,7 @@ interface Secrets {
   # Store a secret, replacing any with the same name.
 
   list @1 () -> (names :List(Text), revisions :List(UInt64));
-  # For each name, the key-value store's revision at which the secret got its value. Older nodes send none.
+  # For each name, the key-value store's revision at which the secret got its value.
 
   remove @2 (name :Text) -> ();
   # Delete a secret. Unknown names are ignored.

@@ -62,7 +62,7 @@ class Secrets(_rt.Client, id=0x8a09d1718befa1cb):
         ...
     @_rt.method(1)
     def list(self) -> Secrets_ListResults_Promise:
-        """For each name, the key-value store's revision at which the secret got its value. Older nodes send none."""
+        """For each name, the key-value store's revision at which the secret got its value."""
         ...
     @_rt.method(2)
     def remove(self, **params: _rt.Unpack[Secrets_RemoveParams_Fields]) -> _rt.Empty_Promise:

@@ -14,7 +14,7 @@ interface Store {
       -> (items :List(Item), more :Bool, revision :UInt64);
   # List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
   # `more` is true if another page follows. Use `watch` to get the changes made since the first page.
-  # Items with a version up to `since` are omitted, except by nodes of earlier versions.
+  # Items with a version up to `since` are omitted.
 
   commit @2 (transaction :Transaction) -> (done :Bool, revision :UInt64, found :List(Item));
   # Apply a transaction atomically. If an expected version does not match, nothing is written, and `found`

@@ -251,7 +251,7 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     def list(self, **params: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListResults_Promise:
         """List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
         `more` is true if another page follows. Use `watch` to get the changes made since the first page.
-        Items with a version up to `since` are omitted, except by nodes of earlier versions.
+        Items with a version up to `since` are omitted.
         """
         ...
     @_rt.method(2)

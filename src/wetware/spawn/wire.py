@@ -200,7 +200,7 @@ def _output_mode_to_wire(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
 
 
 def _limits_to_wire(limits: Limits | Mapping[str, object]) -> Limits_Fields:
-    """Encode the limits that differ from the defaults. An older node would refuse a default above its own."""
+    """Encode the limits that differ from the defaults."""
     if isinstance(limits, LimitFields):
         return _cached_limits_to_wire(limits)
     return encode_limits(non_default(parse_limits(limits)))

@@ -10,7 +10,7 @@ from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Unpack
 
-from wetware.base.guest_protocol.function_protocol import CHECKPOINT_OUTCOME, KEEPS_RETRY_KEYS
+from wetware.base.guest_protocol.function_protocol import CHECKPOINT_OUTCOME
 from wetware.base.typed_values.envelope import opened
 from wetware.base.typed_values.packing import pack
 from wetware.errors import LocalError
@@ -150,7 +150,6 @@ class _Driver:
                 if self._report.until == math.inf:
                     raise LocalError(f"the function would wait forever: {self.describe_wait()}")
                 self._skipped = max(self._skipped, self._report.until - time.time())
-            answers[KEEPS_RETRY_KEYS] = True
             if self._report.is_checkpoint:
                 answers[CHECKPOINT_OUTCOME] = ""
             values = {"__answers": answers, "__seconds": self._skipped}

@@ -15,13 +15,10 @@ import hmac
 import re
 import secrets
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from wetware.cluster.keys.identity import NodeKey, PeerId, SignatureError
 from wetware.tokens.errors import InvalidTokenError, NotPermittedError
-
-if TYPE_CHECKING:
-    from wetware.base.versions import Version
 
 __all__ = ["Credential", "TokenRecord", "contains_credential"]
 
@@ -55,11 +52,6 @@ class TokenRecord:
     def id(self) -> str:
         """The token's public id."""
         return self.hash[:16]
-
-    @property
-    def needs(self) -> Version | None:
-        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        return None
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Both ends of a call with plain data between a gateway and a node.
 
 Unlike `exported`, which serves guests, this passes on wetware's errors, and queues no calls. A
-`LocalError` is part of the result, because older gateways choose the HTTP status from that.
+`LocalError` is part of the result, because gateways choose the HTTP status from that.
 """
 
 from __future__ import annotations
@@ -72,5 +72,5 @@ async def call_method(target: HostObject, method: str, /, **arguments: object) -
     """Call a method of a `MethodServer`."""
     answer = await target.call(method=method, arguments=plain_data.encode([[], arguments]))
     if answer.raised:
-        raise _ERRORS.get(answer.raised, LocalError)(answer.message_)
+        raise _ERRORS.get(answer.raised, LocalError)(answer.message)
     return plain_data.decode(bytes(answer.result))

@@ -40,7 +40,7 @@ _MAX_TEXT_BYTES: Final = 1 << 20
 
 
 def script_spec(
-    template: Template, node: RemoteNode, seconds: float | None, memory: int | None, *, large: bool
+    template: Template, node: RemoteNode, seconds: float | None, memory: int | None
 ) -> tuple[dict[str, object], float]:
     """Return the stored arguments of a script's run, and its timeout for `run_on_clock`. Raises `LocalError`.
 
@@ -49,12 +49,11 @@ def script_spec(
         node: The account's session.
         seconds: The requested timeout.
         memory: The bytes that a native process would be allowed.
-        large: Whether the gateway can receive `OUTPUT_BYTES`, which older ones cannot.
     """
     if seconds is not None and not seconds > 0:
         raise LocalError(f"invalid timeout {seconds}: use a positive number of seconds")
     asked = parse_limits(cast("dict[str, object]", template.run_spec["limits"]))
-    if large and asked.get("output") is None:
+    if asked.get("output") is None:
         asked["output"] = min(OUTPUT_BYTES, node.max_output or OUTPUT_BYTES)
     if asked.get("files") is None:
         asked["files"] = min(_FILE_BYTES, (node.max_limits or {}).get("files") or _FILE_BYTES)
@@ -100,7 +99,7 @@ async def run_on_clock(
     return result
 
 
-def outcome_of(result: Result, fetch: Sequence[str], *, large: bool) -> RunOutcome:
+def outcome_of(result: Result, fetch: Sequence[str]) -> RunOutcome:
     """Return the outcome of a script. Raises `LocalError` if it is too large."""
     files = {name: result.files[str(at)] for at, name in enumerate(fetch) if str(at) in result.files}
     printed = len(result.stdout_bytes) + len(result.stderr_bytes)
@@ -109,7 +108,7 @@ def outcome_of(result: Result, fetch: Sequence[str], *, large: bool) -> RunOutco
             f"the output and the requested files are too large: {size} bytes (maximum {MAX_OUTCOME_BYTES}); "
             "print or fetch less"
         )
-    is_binary = large and printed > _MAX_TEXT_BYTES  # as text, a byte can take six in the message
+    is_binary = printed > _MAX_TEXT_BYTES  # as text, a byte can take six in the message
     return {
         "stdout": result.stdout_bytes if is_binary else result.stdout,
         "stderr": result.stderr_bytes if is_binary else result.stderr,

@@ -102,7 +102,7 @@ class TokenSession:
         seconds: float | None = None,
         label: str = "",
         memory: int | None = None,
-        large: bool = False,
+        large: bool = True,  # unused: gateways of 0.5.0 pass it
         max_wait: float | None = None,
     ) -> dict[str, object]:
         """Run a script in a fresh process. Return a `RunOutcome` with the files that `fetch` names.
@@ -115,7 +115,7 @@ class TokenSession:
             node = self.node()
             found = await self._registry.template(account, template)
             self._kept.check_node(cast("list[str]", found.sandbox_spec.get("where", ())))
-            stored, allowed = script_spec(found, node, seconds, memory, large=large)
+            stored, allowed = script_spec(found, node, seconds, memory)
             if label or stored["isolation"] == "account" or node.must_reuse_workers:
                 name = template or DEFAULT_TEMPLATE
                 stored["isolation_label"] = combined_label(name, stored.get("env"), label)
@@ -135,6 +135,6 @@ class TokenSession:
         is_repeatable = _is_repeatable(found.run_spec)
         if isinstance(result.reason, Shutdown) and is_repeatable:
             raise NodeStoppingError
-        outcome = outcome_of(result, fetch or (), large=large)
+        outcome = outcome_of(result, fetch or ())
         is_stalled = outcome["limit"] == NODE_CPU or isinstance(result.reason, Shutdown | NodeLost)
         return {**outcome, "stalled": is_stalled, "repeatable": is_repeatable}

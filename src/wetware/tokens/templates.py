@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.guest_protocol.installation import ANY_PACKAGE
 from wetware.base.keyword_arguments import to_seconds
 from wetware.base.limit_table import resolve
-from wetware.base.versions import Version
 from wetware.durable_actors.written_grant import parse_actor_grant
 from wetware.errors import LocalError
 from wetware.packages.index_wheels import check_requirements
@@ -23,7 +22,6 @@ from wetware.wasm.python.data_package import (
     package_name_of,
     usual_imports,
 )
-from wetware.work.core.records import has_actor_grant, version_for_spec
 from wetware.work.job_types import JobSpec
 from wetware.work.placement import stored_conditions
 from wetware.work.stored_spec import stored_spec
@@ -154,15 +152,6 @@ class Template:
             named = [each for each in listed if package_name_of(each) in allowed]
             spec["installable"] = [*named, *sorted(allowed)] if ANY_PACKAGE in listed else named
         return spec
-
-    @property
-    def needs(self) -> Version | None:
-        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        if has_actor_grant(self.run_spec):
-            return Version(0, 5)
-        if "public_ports" in self.sandbox_spec or "max_lifetime" in self.sandbox_spec:
-            return Version(0, 4)
-        return Version(0, 3) if "where" in self.sandbox_spec else version_for_spec(self.run_spec)
 
     def permits(self, account: str, policy: Policy) -> bool:
         """Return whether an account may use this template."""

@@ -95,7 +95,6 @@ class Limits(LimitFields):
 
     def stored(self) -> dict[str, float | str]:
         """Return the limits for a record of durable work. `of` converts them back."""
-        # Older nodes do enforce `subprocesses=0`.
         return {
             name: value if value or name == "subprocesses" else STORED_ZERO
             for name, value in self.as_dict().items()

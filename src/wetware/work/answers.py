@@ -158,13 +158,12 @@ def with_answerers(root: str, wanted: Transaction) -> Transaction:
 
 def _is_possible_future_wait(function: Function, number: int) -> bool:
     """Return True if the durable function may later wait for the answer with this sequence number."""
-    if function.turn and not (function.runtime or function.holder or function.asks):
-        return False  # an older node saved it, and did not record which waits are over
+    if function.turn and not (function.runtime or function.holder or function.waits):
+        return False  # format 4 has saved it, and has not recorded which waits are over
     # While a step runs, the record may lack waits below those that it lists.
-    passed = function.waits if function.runtime else function.last_wait
     return (
         str(number) not in function.closed
-        and passed < number <= function.last_wait + MAX_WAITS_ANSWERABLE_IN_ADVANCE
+        and function.waits < number <= function.last_wait + MAX_WAITS_ANSWERABLE_IN_ADVANCE
     )
 
 

@@ -9,7 +9,7 @@ import asyncio
 import tempfile
 from typing import TYPE_CHECKING, TypeVar
 
-from wetware.base.versions import UNMARKED_VERSION
+from wetware.base.versions import PREVIOUS_VERSION
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Committed
 from wetware.services.blobs.client import Blobs
@@ -45,7 +45,7 @@ class DryRunAccess:
             lambda store: request(_DryRunStore(store.narrowed(read_only=True), self.writes))
         )
         for key, value in self.writes[first:]:
-            if (needs := needed_version(value)) > UNMARKED_VERSION:
+            if (needs := needed_version(value)) > PREVIOUS_VERSION:
                 await self.require_version(needs, f"an option of this work ({key})")
         return result
 

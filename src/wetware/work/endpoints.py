@@ -2,9 +2,6 @@
 
     endpoint/ACCOUNT/LABEL/SLOT/FENCE/checked      one run of a replica, under the lease of its node
 
-The keys of earlier versions lack `/checked`: their nodes do not respond to `ROUTE_CHECK_PATH`. A new field
-in the record would make those versions drop it.
-
 Invariants:
 
 1. These keys are outside `work/ACCOUNT/`, so no account can write them. The address is that of the socket
@@ -41,7 +38,6 @@ __all__ = ["Endpoint", "dns_label", "endpoint_key", "endpoint_of", "local_networ
 __all__ += ["route_of"]
 
 ENDPOINT_PREFIX: Final = "endpoint/"
-_CHECKED_SUFFIX: Final = "/checked"
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +73,7 @@ def route_of(account: str, service: str) -> str:
 def endpoint_key(replica: RecordKey, fence: int) -> str:
     """Return the key of the endpoint of one run of a replica."""
     route = route_of(replica.account, dns_label(replica.name))
-    return f"{ENDPOINT_PREFIX}{route}/{replica.key_as_int}/{fence}{_CHECKED_SUFFIX}"
+    return f"{ENDPOINT_PREFIX}{route}/{replica.key_as_int}/{fence}/checked"
 
 
 @cache
@@ -115,16 +111,13 @@ def _can_bind(family: socket.AddressFamily, host: str) -> bool:
     return True
 
 
-async def read_endpoints(records: Store) -> dict[Endpoint, bool]:
-    """Return the endpoints of all accounts, each with whether its node responds to checks of the route.
-
-    If two name one address, only the later still has its socket.
-    """
-    latest: dict[tuple[str, str], tuple[Endpoint, bool]] = {}
+async def read_endpoints(records: Store) -> list[Endpoint]:
+    """Return the endpoints of all accounts. If two name one address, only the later still has its socket."""
+    latest: dict[tuple[str, str], Endpoint] = {}
     for item in sorted(
         [each async for each in records.items(ENDPOINT_PREFIX)], key=lambda each: each.version
     ):
         with contextlib.suppress(LocalError):  # a newer format
             endpoint = Endpoint.read(item.value)
-            latest[endpoint.network, endpoint.url] = endpoint, item.key.endswith(_CHECKED_SUFFIX)
-    return dict(latest.values())
+            latest[endpoint.network, endpoint.url] = endpoint
+    return list(latest.values())

@@ -34,7 +34,6 @@ from wetware.work.core.functions import (
     ORIGIN_PREFIX,
     REGISTERED_FUNCTION_PREFIX,
     RESULT_PREFIX,
-    RUNTIME_VERSION,
     STATE_PREFIX,
     Function,
     FunctionDefinition,
@@ -278,7 +277,7 @@ class StoredFunction:
         if (origin.registered or arguments is None) and (latest := await self.registered_code(store)):
             given, origin = latest[0], replace(latest[1], arguments=origin.arguments, digest=origin.digest)
         content = encode_definition(replace(given, arguments=list(passed)))
-        task = replace(new_execution(given, now), runtime=RUNTIME_VERSION, unique=True)
+        task = new_execution(given, now)
         if arguments is not None and (previous := self.task) is not None:
             task = replace(task, expires=previous.expires or task.expires)
             expect[f"{CANCEL_PREFIX}{name}/{previous.instance_id}"] = 0

@@ -3,8 +3,7 @@
     {NAME: CONTENT}      files that the account added
     [{NAME: CONTENT}]    files that a program added through a queue capability, which are only data
 
-The mark is in the blob, because an older client's `retry` keeps nothing of the files but the blob's CID. An
-older node cannot read the second form, so it never imports such a file.
+The mark is in the blob, because `retry` keeps nothing of the files but the blob's CID.
 """
 
 from __future__ import annotations
@@ -14,14 +13,13 @@ from typing import TYPE_CHECKING
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.steps import Steps, in_steps
 from wetware.base.values.plain_steps import decoding
-from wetware.errors import LocalError, WetwareError
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.services.blobs.client import Blobs
 
-__all__ = ["decode_job_files", "may_be_data_only", "storable_job_files"]
+__all__ = ["decode_job_files", "storable_job_files"]
 
 
 def storable_job_files(files: Mapping[str, bytes], *, data_only: bool) -> object:
@@ -45,12 +43,3 @@ def _marking_as_data(files: Mapping[str, object]) -> Steps[dict[str, object]]:
         marked[f"{DATA_FILE_PREFIX}{name}"] = content
         yield 1
     return marked
-
-
-async def may_be_data_only(cid: str, blobs: Blobs) -> bool:
-    """Return False if a blob is known to hold the account's own files, which older nodes can use too."""
-    try:
-        await blobs.fetch(cid)
-        return await blobs.read(cid, size=1) == b"["
-    except WetwareError:  # the node that claims the job reports a missing blob
-        return True

@@ -72,8 +72,7 @@ class JobOutputs(QueueRecords):
         if not has_ended:
             raise RemoteError(
                 f"the job {key!r} is running, but its node has sent no output within {seconds:g} s: "
-                "free space if the store is full, upgrade that node if it runs an older version, or wait "
-                "for the job's result"
+                "free space if the store is full, or wait for the job's result"
             )
 
     async def _stored_output(self, key: str, attempt: int | None) -> JobOutput | None:

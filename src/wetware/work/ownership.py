@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_from_message
 from wetware.work.access import OWNER_PREFIX
+from wetware.work.core import old_records
 from wetware.work.core.functions import FUNCTIONS_QUEUE, REGISTERED_FUNCTION_PREFIX
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, QueueConfig, Record
 from wetware.work.core.replicas import SERVICE_KEY
@@ -187,7 +188,8 @@ class Owners:
 
 
 def _digest(queue: bytes) -> str:
-    return sha256(replace(QueueConfig.read(queue), paused=False).content()).hexdigest()
+    config = replace(QueueConfig.read(queue), paused=False)
+    return sha256(old_records.hashed_queue(config.to_plain(), config.spec)).hexdigest()
 
 
 def owner_key(part: Part) -> str:

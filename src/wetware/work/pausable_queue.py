@@ -1,7 +1,7 @@
 """Pauses and resumes a queue or one of its schedules.
 
-A pause is a field of the queue's or the schedule's own record. Older nodes cannot read such a record, so they
-stop too. A node sees changes in order: if its claim was committed after the pause, it releases the job.
+A pause is a field of the queue's or the schedule's own record. A node sees changes in order: if its claim
+was committed after the pause, it releases the job.
 
 Tests: `tests/work/test_paused_queues.py` and `test_limits_simulation.py`.
 """
@@ -91,16 +91,15 @@ class PausableQueue(QueueRecords):
             if config.paused == paused:
                 return False
             # Resuming shrinks the record under the same key, so it works however full the store is.
-            if await self._replace_config(before, replace(config, paused=paused), PROGRAM_KEY):
+            if await self._replace_config(before, replace(config, paused=paused)):
                 return True
         raise LocalError(
             f"cannot {'pause' if paused else 'resume'} {self.name!r}, which is not a job queue with a "
             "program: check the name, or set a program with `use`"
         )
 
-    async def _replace_config(self, before: Mapping[str, Item], config: QueueConfig, kind: str = "") -> bool:
+    async def _replace_config(self, before: Mapping[str, Item], config: QueueConfig) -> bool:
         """Store the queue's program and settings. Return False if their records are no longer `before`."""
-        kind = kind or config.kind
         versions = {
             key: before[key].version if key in before else 0 for key in (QUEUE_CONFIG_KEY, PROGRAM_KEY)
         }
@@ -108,8 +107,8 @@ class PausableQueue(QueueRecords):
             partial(
                 Store.commit,
                 expect={SERVICE_KEY: 0, **versions},
-                put={kind: config.content()},
-                delete=[key for key in versions if key != kind],
+                put={PROGRAM_KEY: config.content()},
+                delete=[QUEUE_CONFIG_KEY],
                 blobs=[*filter(None, [config.blob]), *referenced_blobs(config.spec)],
             )
         )

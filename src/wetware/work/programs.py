@@ -20,7 +20,6 @@ __all__ = [
     "check_packages_and_imports",
     "packages_with_header",
     "read_program",
-    "uses_wasi_http",
     "warn_about_imports",
     "warn_about_packages",
 ]
@@ -36,19 +35,6 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
     if isinstance(program, bytes) or not fetch:
         return content
     return await asyncio.to_thread(_with_packages, Path(program)) or content
-
-
-async def uses_wasi_http(source: str | bytes) -> bool:
-    """Return whether a program is a component that imports or exports a part of wasi:http."""
-    if isinstance(source, bytes) and b"wasi:http/" in source:
-        from wetware.wasm.binary.component import read_component
-        from wetware.wasm.binary.module import ModuleKind, kind_of
-
-        with contextlib.suppress(LocalError, LimitError):  # the node reports an invalid program
-            if kind_of(content := await read_program(source, fetch=False)) is ModuleKind.COMPONENT:
-                info = read_component(content)
-                return any(name.startswith("wasi:http/") for name in (*info.imports, *info.exports))
-    return False
 
 
 def check_packages_and_imports(stored: Mapping[str, Sequence[str]]) -> None:

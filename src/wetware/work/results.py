@@ -14,7 +14,7 @@ from wetware.base.steps import in_steps
 from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import encoding
-from wetware.base.versions import Version, readable_fields, with_version
+from wetware.base.versions import readable_fields
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
@@ -50,9 +50,9 @@ MAX_SPACE_WAIT_SECONDS: Final = 600
 _SPACE_POLL_SECONDS: Final = 3
 _FORMAT_WITH_DISPLAY: Final = 2
 _FORMAT_WITH_BLOBS: Final = 3
-"""The format numbers of results with images and with blobs. Older versions reject these formats."""
+"""The format numbers of results with images and with blobs."""
 _DROPPED_NOTE: Final = b"warning: the result's value was not stored: "
-"""Starts the last line of `stderr`. Earlier versions would refuse a further field."""
+"""Starts the last line of `stderr`."""
 
 
 def _encode_reason(reason: ExitReason) -> bytes:
@@ -85,12 +85,11 @@ def pack(
     memory: int = 0,
     seconds: float = 0.0,
     large: str = "",
-    is_typed: bool = False,
 ) -> bytes:
     """Encode a result. A value or rich output that is too large is dropped, and the exit reason says so.
 
     `large` is the CID of the blob from `encode_result_blob`. An item that is stored as a blob is passed as a
-    `BlobCid`. If the value `is_typed`, earlier versions refuse the result, instead of showing its envelope.
+    `BlobCid`.
     """
     if not _clearly_fits_in_record(value, display):
         if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
@@ -111,13 +110,12 @@ def pack(
         "value": value,
         "value_repr": value_repr[:MAX_OUTPUT_BYTES],
         **({"display": display} if display else {}),
-        **({"files": files} if files else {}),  # a field of `Result` that every reader accepts
+        **({"files": files} if files else {}),
         "cpu": cpu,
         "memory": memory,
         "seconds": seconds,
     }
-    needs = Version(0, 4) if is_typed or opened(item).shape is not None else None
-    return plain_data.encode(with_version(fields, needs), large_numbers=True)
+    return plain_data.encode(fields, large_numbers=True)
 
 
 async def encode_result_blob(
@@ -192,7 +190,6 @@ async def pack_result(
         memory=result.memory,
         seconds=result.seconds,
         large=large,
-        is_typed=packed.shape is not None,
         **parts,
     )
     return PackedResult(content, [str(cid) for cid in (large, isinstance(item, BlobCid) and item) if cid])

@@ -1,7 +1,6 @@
 """Links the spans of jobs and functions to the span that submitted them.
 
-The link is stored with the attempts, because older nodes would skip a job whose record had a new field.
-Nothing extra is written or read unless tracing is on.
+The link is stored with the attempts. Nothing extra is written or read unless tracing is on.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from typing import Final
 CHECKPOINT_OUTCOME: Final = "checkpoint"
 """A key among the answers: why the requested checkpoint has failed, or "" if it counts as saved."""
 KEEPS_RETRY_KEYS: Final = "keeps-retry-keys"
-"""A key among the answers: the node gives all attempts of a `retrying` call one idempotency key."""
+"""A key among the answers, without which an interpreter of format 14 refuses a call through `retrying`."""
 ANSWER_TIMES: Final = "answer-times"
 """A key among the answers: when each of them was accepted, by its number, in seconds since the epoch."""
 NEXT_REPLY_TIME: Final = "next-reply-time"

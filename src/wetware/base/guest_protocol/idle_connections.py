@@ -4,8 +4,8 @@ A lookup is the only synchronous request that reaches the node from every kind o
 
 1. The guest looks up `LOCAL_PORT.idle.invalid`.
 2. The engine adds what it knows of that socket, and passes `BYTES.PORT.ADDRESS.idle.invalid` to the node.
-3. If the connection is idle, the node replies with addresses that spell its origin. Otherwise, and on a node
-   of 0.4.0, the lookup fails or spells nothing.
+3. If the connection is idle, the node replies with addresses that spell its origin. Otherwise the lookup
+   fails or spells nothing.
 """
 
 from __future__ import annotations

@@ -47,9 +47,9 @@ __all__ = [
 
 VERSION: Final = 3
 """Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none.
-Version 2 has added `exit_code`, and version 3 `upload`. A guest states no later version than its host."""
+Version 2 has added `exit_code`, and version 3 `upload`."""
 VERSION_WITHOUT_UPLOADS: Final = 2
-"""The version for a node before 0.4, which lacks the host functions that version 3 calls."""
+"""The version of the interpreters that format 12 has saved."""
 FILE_HEADER: Final = struct.Struct(">IQ")
 """The sizes of an uploaded file's name and content, which follow it."""
 REFUSED_FOR_FILES: Final = "files"
@@ -71,7 +71,7 @@ choose its memory image (`wasm/python/import_inputs.py`). The run never sees it.
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 STDIN_PATH: Final = "/tmp/.snippet-stdin"  # noqa: S108 - in the sandbox
-"""The path under which a session gives the host a snippet's input. An older node just creates the file."""
+"""The path under which a session gives the host a snippet's input."""
 TYPED_VARIABLE: Final = "__typed_request__"
 TYPED_SOURCE: Final = f"""del {TYPED_VARIABLE}
 raise RuntimeError("`typed` needs an interpreter of wetware 0.4: upgrade the node, or use a new session")"""

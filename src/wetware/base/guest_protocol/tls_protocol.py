@@ -22,9 +22,9 @@ ANNOUNCEMENT_SUFFIX: Final = ".tls.invalid"
 CONFIRMS_TLS: Final = "node" + ANNOUNCEMENT_SUFFIX
 RELAYS_TLS: Final = "tcp" + ANNOUNCEMENT_SUFFIX
 YES_ADDRESS: Final = "198.18.0.0"
-"""What `CONFIRMS_TLS` resolves to from version 0.4 on, and `RELAYS_TLS` if there is also a TCP grant."""
+"""What `CONFIRMS_TLS` resolves to, and `RELAYS_TLS` if there is also a TCP grant."""
 UPGRADE_RESPONSE: Final = b"HTTP/1.1 101 \r\nConnection: Upgrade\r\nUpgrade: TLS/1.3, HTTP/1.1\r\n\r\n"
-"""The proxy's confirmation if the node or the interpreter is older."""
+"""The proxy's confirmation for an interpreter of format 12 or earlier."""
 WORD_LENGTH: Final = 32
 REQUEST_METHOD: Final = b"^TLS"
 """Starts with a character in which other data rarely ends, because the node must hold such an end back."""

@@ -1,6 +1,6 @@
 """The arguments of a call with typed values. Such a call also asks for a typed result, in an envelope.
 
-The shape is a keyword argument whose name is None. So a receiver before 0.4 refuses the call before any
+The shape is a keyword argument whose name is None. So an interpreter of format 12 refuses the call before any
 effect, a leash of any version sees the plain arguments, and whatever forwards a call forwards its shape.
 """
 
@@ -76,5 +76,7 @@ def unpacking_arguments(
 def explained(message: str) -> str:
     """Return the error message of a typed call, with the cause if its receiver is too old."""
     if message in _REFUSALS:
-        return "the receiver of this call does not support `typed`: upgrade it to wetware 0.4"
+        return (
+            "the receiver of this call does not support `typed`: it is a component, or an old saved session"
+        )
     return message

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from wetware.capnp.generate.names import Names, legacy_alias, method_name
+from wetware.capnp.generate.names import Names, method_name
 from wetware.capnp.generate.plan import STREAM_RESULT
 from wetware.capnp.generate.structs import StructWriter
 from wetware.capnp.generate.text import docstring, indent, join_wrapped
@@ -39,8 +39,6 @@ class InterfaceWriter:
         self.methods = [
             (number, m, names.reserve(method_name(m.name))) for number, m in enumerate(node.methods)
         ]
-        second = [(name, legacy_alias(name)) for _, _, name in self.methods]
-        self.old = {name: names.reserve(old) for name, old in second if old and names.is_free(old)}
         self.nested = plan.aliases(node, brand, self.inherited_nested_names())
 
     def inherited_method_names(self) -> set[str]:
@@ -135,15 +133,11 @@ class InterfaceWriter:
             body += [f"@_rt.method({number}{spelled})"]
             # pyright treats a function whose body ends with `...` as a declaration
             body += [head, *indent([*docstring(method.doc), "..."])] if method.doc else [f"{head} ..."]
-            if name in self.old:
-                body.append(f"{self.old[name]} = {name}")
         return [*out, *indent(body)]
 
     def server(self) -> list[str]:
         """Return the source lines of the abstract server class."""
         body = ["__slots__ = ()"]
-        if second := self.alias_names():
-            body.append(f"_second_names = {second!r}")
         for _, method, name in self.methods:
             given = [f"{one}: {self.qualify_builtins(kind)}" for one, kind in self.arguments(method)]
             head = f"async def {name}("
@@ -152,16 +146,6 @@ class InterfaceWriter:
             body += join_wrapped(head, ["self", "*", *given, "context: _rt.CallContext"], tail, level=1)
         head = f"class {self.name}_Server({self.bases('_Server', '_rt.Server')}, client={self.name}):"
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
-
-    def alias_names(self) -> dict[str, tuple[str, dict[str, str]]]:
-        """Return the alternative method and parameter names that a server class may use."""
-        out = {}
-        for _, method, name in self.methods:
-            params = self.params(method)
-            renamed = {} if params.node.tag_count else {m.name: m.old for m in params.settable if m.old}
-            if name in self.old or renamed:
-                out[name] = (self.old.get(name, ""), renamed)
-        return out
 
     def return_type(self, method: Method) -> str:
         """Return the annotation for the return value of a server method."""

@@ -6,8 +6,6 @@ Invariants:
    `Person_PhoneNumber` is the struct nested in `Person`, `Person_Builder` its builder.
 2. A field, method or type that would be a Python keyword, or a name that its class needs for itself, gets a
    trailing underscore.
-3. Names that version 1 of the generator gave an unnecessary underscore are available in both forms
-   (`legacy_alias`).
 """
 
 from __future__ import annotations
@@ -18,7 +16,6 @@ import re
 __all__ = [
     "Names",
     "constant_name",
-    "legacy_alias",
     "member_name",
     "method_name",
     "module_name",
@@ -28,8 +25,7 @@ __all__ = [
 # names used by struct classes: their attributes, the names that their bodies call, and other parameters
 RESERVED_FIELD_NAMES = frozenset({"self", "new", "read", "which", "property", "staticmethod", "context"})
 RESERVED_METHOD_NAMES = frozenset({"released"})
-# names that always got an underscore in version 1
-LEGACY_RESERVED_NAMES = RESERVED_FIELD_NAMES | {"classmethod", "released", "message"}
+RESERVED_UNION_NAMES = frozenset({"classmethod", "released", "message"})
 WORD_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
@@ -38,24 +34,17 @@ def to_snake_case(name: str) -> str:
     return WORD_BOUNDARY.sub("_", name).lower()
 
 
-def member_name(name: str) -> str:
-    """Return the Python name of a field or a parameter."""
+def member_name(name: str, *, in_union: bool = False) -> str:
+    """Return the Python name of a field or a parameter. In a union, it is also a value of `which`."""
     made = to_snake_case(name)
-    return made + "_" if keyword.iskeyword(made) or made in RESERVED_FIELD_NAMES else made
+    is_reserved = made in RESERVED_FIELD_NAMES or (in_union and made in RESERVED_UNION_NAMES)
+    return made + "_" if keyword.iskeyword(made) or is_reserved else made
 
 
 def method_name(name: str) -> str:
     """Return the Python name of a method."""
     made = to_snake_case(name)
     return made + "_" if keyword.iskeyword(made) or made in RESERVED_METHOD_NAMES else made
-
-
-def legacy_alias(name: str) -> str:
-    """Return the name that version 1 of wetware gave to this member: `name` with a trailing underscore.
-
-    Return an empty string if the member has no legacy name.
-    """
-    return name + "_" if name in LEGACY_RESERVED_NAMES else ""
 
 
 def type_name(name: str) -> str:

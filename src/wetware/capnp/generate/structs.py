@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from wetware.capnp.generate.brands import bind_type
-from wetware.capnp.generate.names import Names, legacy_alias, member_name
+from wetware.capnp.generate.names import Names, member_name
 from wetware.capnp.generate.plan import ANY_POINTER_KINDS, SCALARS, literal
 from wetware.capnp.generate.text import docstring, indent, join_wrapped
 from wetware.capnp.wire.notation import to_camel_case
@@ -24,13 +24,11 @@ class Member:
 
     Attributes:
         type: its type; None for a group.
-        old: its legacy alias, if any (see `names`).
     """
 
     field: Field
     name: str
     type: Type | None
-    old: str = ""
 
     @property
     def is_void(self) -> bool:
@@ -60,17 +58,9 @@ class StructWriter:
         names = Names()
         self.members = []
         for one in node.fields:
-            name = member_name(one.name)
-            if one.tag is not None:
-                name = (
-                    legacy_alias(name) or name
-                )  # keep the value of `which` that existing programs compare with
+            name = member_name(one.name, in_union=one.tag is not None)
             type_ = None if one.type is None else bind_type(plan.nodes, one.type, brand)
             self.members.append(Member(one, names.reserve(name), type_))
-        for member in self.members:
-            old = legacy_alias(member.name)
-            if old and names.is_free(old):
-                member.old = names.reserve(old)
         self.names = names
         self.nested = plan.aliases(node, brand)
         self.settable = [one for one in self.members if not one.is_void]
@@ -92,12 +82,7 @@ class StructWriter:
         place of the struct.
         """
         name = f"{self.name}_Fields"
-        fields = [
-            f'"{key}": "{self.assignable_type(one)}"'
-            for one in self.settable
-            for key in (one.name, one.old)
-            if key
-        ]
+        fields = [f'"{one.name}": "{self.assignable_type(one)}"' for one in self.settable]
         return join_wrapped(f'{name} = _rt.TypedDict("{name}", {{', fields, "}, total=False)", level=1)
 
     def reader(self) -> list[str]:
@@ -133,7 +118,7 @@ class StructWriter:
         )
 
     def field(self, one: Member) -> list[str]:
-        """Return the source lines that declare a field, with its former name and its `has_` property."""
+        """Return the source lines that declare a field, with its `has_` property."""
         arguments = [] if one.type is None else [str(one.field.offset)]
         if one.field.tag is not None:
             arguments.append(str(one.field.tag) if arguments else f"tag={one.field.tag}")
@@ -147,16 +132,10 @@ class StructWriter:
             doc = docstring(one.field.doc)
             out = [out[0][:-1] + (", " if arguments else "") + f"doc={doc[0]}", *doc[1:]]
             out[-1] += ")"
-        out += [f"{one.old} = {one.name}"] if one.old else []
         if one.type is not None and one.type.kind == "struct":
             name = self.names.reserve(f"has_{one.name}")
-            out += [f'{name} = _rt.has("{one.name}")', *self.legacy_alias_lines(one, "has", name)]
+            out += [f'{name} = _rt.has("{one.name}")']
         return out
-
-    def legacy_alias_lines(self, one: Member, what: str, name: str) -> list[str]:
-        """Return the lines that define the legacy alias of a field's accessor."""
-        old = f"{what}_{one.old}"
-        return [f"{self.names.reserve(old)} = {name}"] if one.old and self.names.is_free(old) else []
 
     def annotation(self, one: Member) -> str:
         """Return the type annotation of a field."""
@@ -180,10 +159,7 @@ class StructWriter:
                 made = ""
             if made:
                 name = self.names.reserve(f"init_{one.name}")
-                body += [
-                    f'{name}: {made} = _rt.init("{one.name}")',
-                    *self.legacy_alias_lines(one, "init", name),
-                ]
+                body += [f'{name}: {made} = _rt.init("{one.name}")']
         head = f"class {self.name}_Builder({self.name}, _rt.StructBuilder):"
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 

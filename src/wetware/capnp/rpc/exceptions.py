@@ -57,9 +57,9 @@ MAX_REASON_LENGTH: Final = 1000
 MAX_DETAILS_BYTES: Final = 256
 NO_DETAILS: Final = "wetware|"
 UNTRUSTED_DETAILS: Final = "wetware|untrusted"
-"""Replaces a guest's details. With empty ones, a peer of 0.2.0 would derive a code from the message."""
+"""Replaces a guest's details. It must not choose an error's code."""
 FIRST_CALL_WITH_DETAILS: Final = 1 << 40
-"""A guest's direct calls from this number on get NUL and the details after a reason. Older guests use 1."""
+"""A guest's direct calls from this number on get NUL and the details after a reason. Format 6 uses 1."""
 FIRST_CALL_WITH_HANDLES: Final = 1 << 41
 """From this number on, the guest takes an extended reply over its connection (`host_object.capnp`)."""
 FIRST_CALL_WITH_PARTS: Final = 1 << 42

@@ -31,18 +31,7 @@ _RECORD_TYPES: Final[dict[str, type[Record]]] = {
     SERVICE_KEY: Service,
     VERSION_PREFIX: Version,
 }
-_DERIVED_FIELDS: Final = (
-    "named",
-    "grants",
-    "job_api",
-    "continues",
-    "after_format_6",
-    "due",
-    "last",
-    "begun",
-    "holder",
-    "fence",
-)
+_DERIVED_FIELDS: Final = ("continues", "after_format_6", "due", "last", "begun", "holder", "fence")
 _KEY_OF_FIELD: Final = {
     **dict.fromkeys(("source", "blob", "suffix", "name"), "program"),
     "grants": "capabilities",

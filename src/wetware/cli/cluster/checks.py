@@ -12,7 +12,7 @@ from wetware.admin.nodes import NodeRow
 from wetware.admin.plurals import pluralize
 from wetware.base.distribution.build_info import describe_build
 from wetware.base.units import format_duration
-from wetware.base.versions import Version, describe_outdated
+from wetware.base.versions import describe_outdated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
@@ -225,9 +225,6 @@ async def _check_tenant_isolation(health: ClusterHealth) -> Outcome:
 
     if names := await health.tenants_in_shared_mode():
         return "missing", *describe_shared_tenants(names)
-    if any(Version.parse(row.version) == (0, 3) for row in health.fleet.rows):
-        found = "cannot check unlisted accounts on nodes of 0.3"
-        return "missing", found, "if the policy's [login] grants 'tenant', give it an isolation"
     return "ok", "no tenant can run in shared mode", ""
 
 

@@ -158,7 +158,7 @@ def gateway(
 
         client["ns"] = client["ns"] if is_namespace_given() else EMBEDDED_NAMESPACE
         data = data or data_path() / "gateway"
-        for flag in _given(["cluster_key", "timeout"]):  # earlier releases have accepted them
+        for flag in _given(["cluster_key", "timeout"]):
             note(f"{flag} has no effect: it is for a client of a cluster, with --peer or --cluster")
         if processes > 1:  # a node locks its volumes, and a policy cannot name nodes without a lasting id
             _refuse(["volumes", "policy"], "needs --processes 1: for more, use `ww start` and --cluster")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
+from wetware.base.versions import CURRENT_VERSION
 from wetware.cluster.core.login import LOGIN_TIMEOUT_SECONDS, AccountSigner
 from wetware.cluster.net.tls import channel_of
 from wetware.errors import BrokenError
@@ -29,7 +30,8 @@ class Account(Signer_Server):
 
     async def sign(self, *, challenge: Any, context: Any) -> Any:  # noqa: ARG002 - as the schema names them
         """Sign a login challenge. A challenge that was issued for another connection is refused."""
-        return {"signed": self._signer.sign(bytes(challenge)), "sends_dial_key": True}
+        signed = self._signer.sign(bytes(challenge))
+        return {"signed": signed, "sends_dial_key": True, "release": str(CURRENT_VERSION)}
 
 
 async def log_in(connection: Connection, key: NodeKey) -> Session:

@@ -28,10 +28,9 @@ const SORT_FIELDS = {
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 export async function list(route, query, columns, empty, fetchPage = (query) => get("/list", query)) {
   const { state, search, sort } = route.query;
-  const { rows, total, counts, paused, sort: applied } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
   const content = [
     filters(route, counts),
-    sort && total > 1 && applied !== sort && muted("This list is not sorted: the node that ww ui is connected to is older than wetware 0.5."),
     table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty, { route, fields: SORT_FIELDS[query.kind] }),
     pager(route, total),
   ];

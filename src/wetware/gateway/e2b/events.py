@@ -87,7 +87,7 @@ def _failure(result: Result) -> Event:
 
 
 def _parse_traceback(text: str) -> ExceptionInfo | None:
-    """Find the last exception in stderr. Interpreters and nodes of formats 6 to 9 do not describe it."""
+    """Find the last exception in stderr. Interpreters of formats 6 to 9 do not describe it."""
     start, last = len(text), None
     for found in _TRACEBACK.finditer(text):
         if not text.endswith(_CHAINED, 0, found.start()):

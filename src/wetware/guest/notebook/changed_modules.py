@@ -24,7 +24,7 @@ from wetware.guest import host
 if TYPE_CHECKING:
     from types import ModuleType
 
-__all__ = ["WATCHED", "meet_host", "reload_changed", "watch"]
+__all__ = ["WATCHED", "reload_changed", "restart_count", "watch"]
 
 _IMPORT_PATTERN: Final = r"(?m)^[ \t]*(?:from|import)[ \t][^(\n#]*(?:\([^)]*)?"
 
@@ -41,13 +41,13 @@ class _Source(NamedTuple):
 WATCHED: Final[dict[str, _Source]] = {}
 """The file of each module as it was imported, by module name."""
 _find_spec: Final = FileFinder.find_spec
-_seen_changes: int | None = None  # the host's count at the last check; None if it has none
+_seen_changes = 0  # the host's count at the last check
 
 
-def meet_host(*, counts_changes: bool) -> None:
-    """Note whether a new process has `host.source_changes`, whose count then starts again."""
+def restart_count() -> None:
+    """Note that this is a new process, in which `host.source_changes` starts again."""
     global _seen_changes  # noqa: PLW0603 - it is state of the process
-    _seen_changes = 0 if counts_changes else None
+    _seen_changes = 0
 
 
 def watch() -> None:
@@ -79,7 +79,7 @@ def _read(path: str) -> _Source:
 
 def _take_changed() -> list[str]:
     global _seen_changes  # noqa: PLW0603 - as above
-    count = None if _seen_changes is None else host.source_changes()
+    count = host.source_changes()
     if count and count == _seen_changes:
         return []
     changed = []

@@ -80,7 +80,7 @@ def main(snapshot: Snapshot, program: import_order.Program) -> bool:
 
 def _become_subprocess(start: host.ProcessStart) -> None:
     host.IN_SUBPROCESS.append(start["pid"])
-    descriptors.inherit(start["descriptors"], dict(start.get("ports", ())))  # older nodes send no ports
+    descriptors.inherit(start["descriptors"], dict(start.get("ports", ())))
     output.open_inherited_streams({number for number, *_ in start["descriptors"]})
     vars(host)["STDIN"] = -1  # so that event loops wait for descriptor 0 as for any other pipe
     snippets.remove_snippet_runner()
@@ -97,7 +97,7 @@ def _become_subprocess(start: host.ProcessStart) -> None:
     command_view.enable()
     signals.inherit(start["ignored"])
     preload.reseed()
-    installed_modules.explain_in_command(start.get("linking_problem", ""))  # older nodes send none
+    installed_modules.explain_in_command(start.get("linking_problem", ""))
     if start["has_data_files"]:
         from wetware.guest.runner.data_files import hide_from_imports
 

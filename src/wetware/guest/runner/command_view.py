@@ -30,7 +30,6 @@ def enable() -> None:
 def restore() -> None:
     """Send the setting to the host of a resumed session."""
     if _is_requested:
-        with contextlib.suppress(OSError):  # an older node lacks the command
-            run_command("/", "own-files")
         with contextlib.suppress(OSError):
+            run_command("/", "own-files")
             run_command("/", "list-mounts")

@@ -109,7 +109,7 @@ def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) 
         try:
             run_command(path, "check-mount", dir_fd=dir_fd)
         except OSError as error:
-            if error.errno == errno.EROFS:  # an older host does not know the command
+            if error.errno == errno.EROFS:
                 return False
     return not needed & ~found and (not mode & os.X_OK or stat.S_ISDIR(found) or bool(found & 0o111))
 

@@ -73,8 +73,7 @@ async def hold_session(access: Access, name: str) -> wire.Sandboxes_HoldResults_
             "lost or its last save waits for a bucket, try again later"
         )
     session = _HeldSession(access, entry, lease)
-    losses = entry.record.losses
-    return {"session": session, "cid": entry.cid, "notice": losses.old_report, "losses": losses.encode()}
+    return {"session": session, "cid": entry.cid, "losses": entry.record.losses.encode()}
 
 
 async def _lease_of(access: Access) -> HeldLease:
@@ -258,7 +257,7 @@ class _HeldSession(wire.HeldSession_Server):
     async def _on_stop(self) -> str:
         self._stopping.set()
         if not self._is_confirmed:
-            return "its client is too old to let the node save it, or was still starting it"
+            return "its client was still starting it"
         async with self._saving:
             try:
                 return await self._save_for_stop()

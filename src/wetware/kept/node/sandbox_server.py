@@ -31,7 +31,7 @@ from wetware.kept.node.ledger import Address, Entry, Record
 from wetware.kept.node.ports import connect_to_port
 from wetware.kept.node.stranded import READ_OPERATIONS, waking
 from wetware.kept.placement import CANNOT_WAKE
-from wetware.kept.records import NoSandboxError, SandboxOptions, StateLostError, new_id, timeout_from_wire
+from wetware.kept.records import NoSandboxError, SandboxOptions, new_id, timeout_from_wire
 from wetware.sandbox.core.losses import Losses, Receipt
 from wetware.sandbox.guest_protocol import request_of
 from wetware.sandbox.replies import Snippet
@@ -63,33 +63,19 @@ _NOTHING: Final = memoryview(b"")
 
 
 class KeptSandboxServer(wire.KeptSandbox_Server):
-    """One sandbox of an account, which need not exist. For the keywords, see `Sandboxes.open`."""
+    """One sandbox of an account, which need not exist. For `known`, see `Sandboxes.open`."""
 
-    def __init__(self, access: Access, sandbox: str, *, confirms: bool, known: Receipt) -> None:
+    def __init__(self, access: Access, sandbox: str, *, known: Receipt) -> None:
         self._keeper = access.keeper()
         if not access.reaches(sandbox):
             raise NoSandboxError.of(sandbox)
         self._access, self._address = access, Address(access.account, sandbox)
-        self._confirms, self._known = confirms, known
+        self._known = known
 
     async def mark_reported(self, receipt: Receipt) -> None:
         """Remove losses from the record, but not those that were added after them."""
         if any(receipt):
             await self._access.keeper().ledger.update(self._address, lambda each: each.acknowledged(receipt))
-
-    async def _sending(self, notice: str) -> None:
-        if not self._confirms:  # an older client, which would get the notice for ever
-            with contextlib.suppress(WetwareError):  # it is then sent again
-                await self.mark_reported(Receipt(notice))
-
-    @contextlib.asynccontextmanager
-    async def _sending_errors(self) -> AsyncIterator[None]:
-        try:
-            yield
-        except WetwareError as error:
-            if error.error_code == StateLostError.error_code:
-                await self._sending(StateLostError(getattr(error, "reason", str(error))).notice)
-            raise
 
     @contextlib.asynccontextmanager
     async def _use(self) -> AsyncIterator[AwakeSandbox | wire.KeptSandbox]:
@@ -101,8 +87,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     found.owner.requests.begin_use()
                     stack.callback(found.owner.requests.end_use)
             try:
-                async with self._sending_errors():
-                    yield found
+                yield found
             except ClosedError:
                 if not isinstance(found, AwakeSandbox):
                     raise
@@ -153,10 +138,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                     return {"changed": not found.record.paused}
 
     async def save(self, *, force: bool = False, context: object) -> None:
-        async with (
-            self._sending_errors(),
-            self._access.keeper(manage=True).locate(self._address, wake=False) as found,
-        ):
+        async with self._access.keeper(manage=True).locate(self._address, wake=False) as found:
             if isinstance(found, AwakeSandbox):
                 await found.report_loss(
                     Receipt()
@@ -248,7 +230,6 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
                         await build_for(context, params, {"files": listed}, len(listed))
                     sent = box._send(*_RUN_METHOD, params._m)  # noqa: SLF001 - `run` would copy in one piece
                     reply = await wire.KeptSandbox_RunResults_Promise(sent)
-                    await self._sending(reply.outcome.notice)
                     return {"outcome": reply.outcome, "used_env": reply.used_env}
                 async with box.turn(self._keeper.gate):
                     try:
@@ -274,7 +255,6 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
         if omit_files:
             result = replaced(result, files={})
         fields = await _outcome_fields(result, losses, self._access.account)
-        await self._sending(losses.old_report)
         return {"outcome": fields, "used_env": bool(environment)}
 
     # --- files and commands
@@ -313,7 +293,7 @@ class KeptSandboxServer(wire.KeptSandbox_Server):
             except WetwareError as error:
                 if not may_read or error.error_code != CANNOT_WAKE:
                     raise
-            async with self._sending_errors(), keeper.lock_of(self._address):
+            async with keeper.lock_of(self._address):
                 reply = await keeper.stranded.read(self._address, self._known, operation, path, offset)
             self._access.check()  # the account may have been revoked meanwhile
             if reply is not None:
@@ -556,6 +536,5 @@ async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.
         "cpu": result.cpu,
         "memory": result.memory,
         "seconds": result.seconds,
-        "notice": losses.old_report,
         "losses": losses.encode(),
     }

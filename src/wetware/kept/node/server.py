@@ -71,9 +71,7 @@ class SandboxesServer(wire.Sandboxes_Server):
         from wetware.kept.node.sandbox_server import KeptSandboxServer
         from wetware.sandbox.core.losses import Receipt
 
-        sandbox = KeptSandboxServer(
-            self._access, id, confirms=confirms, known=Receipt.bounded(known, known_losses)
-        )
+        sandbox = KeptSandboxServer(self._access, id, known=Receipt.bounded(known, known_losses))
         await sandbox.mark_reported(Receipt.bounded(reported, reported_losses))
         return {"sandbox": sandbox}
 
@@ -94,7 +92,7 @@ class SandboxesServer(wire.Sandboxes_Server):
             await keeper.launcher.bind(account, record)
         except VolumeElsewhereError as error:
             return {**offer, "holder": entry.holder or error.peer, "refusal": str(error)}
-        except RefusedError as error:  # another node may be too old to refuse it
+        except RefusedError as error:
             return {**offer, "holder": entry.holder or keeper.ledger.me, "refusal": str(error)}
         is_bound_here = record.volumes and not offer["refusal"]
         return {**offer, "holder": entry.holder or (keeper.ledger.me if is_bound_here else "")}

@@ -56,7 +56,7 @@ class Timeouts:
     def seconds_left(self, address: Address, record: Record) -> float:
         """Return the time until a record is due: 0 if it is, and infinity if it has no timeout."""
         timeout = record.timeout or 0.0
-        # Earlier versions wrote their records before the count began.
+        # Earlier formats have written their records before the count began.
         return self._left(
             self.seen.get(address), timeout, record.expires, record.expires_at_uptime or timeout
         )

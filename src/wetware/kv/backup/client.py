@@ -3,8 +3,8 @@
 Invariants:
 
 1. The backup file appears complete or not at all, and only its owner can read it.
-2. An older node, or one that needs the space, may delete a blob of a snapshot. The backup then takes a newer
-   snapshot, and keeps the blobs that it already has.
+2. A node that needs the space may delete a blob of a snapshot. The backup then takes a newer snapshot,
+   and keeps the blobs that it already has.
 3. A restore verifies the whole file before it changes anything.
 
 Tests: `tests/kv/test_backup.py`.
@@ -71,8 +71,7 @@ def backup_capability_of(session: Session) -> Backups:
         if extra.name == "backup":
             return Backups(hook_of(extra.client))
     raise RemoteError(
-        "this account may not back up or restore the store: add 'backup' to its grant in the node's policy, "
-        "or upgrade the node if it is older than this command"
+        "this account may not back up or restore the store: add 'backup' to its grant in the node's policy"
     )
 
 

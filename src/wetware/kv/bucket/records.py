@@ -5,7 +5,7 @@
     bucket/part/ID                      a `PartRecord`: the object's name, its size, and its account
     bucket/epoch/ACCOUNT                empty; only its version matters
     bucket/trash/NAME                   the names of objects that are to be deleted
-    bucket/retained/NAME                a `Retained`: like the trash, but after a delay; 0.2.0 ignores it
+    bucket/retained/NAME                a `Retained`: like the trash, but after a delay
     bucket/backup/ID                    empty, and attached to a lease: a backup is in progress
     bucket/collector                    empty; the node that wrote it last deletes objects
 

@@ -27,7 +27,7 @@ class BucketReport(TypedDict):
         problem: why the node cannot use its bucket, or cannot move or delete blobs; usually empty.
         waiting: the number of referenced blobs that are not in the bucket.
         other_folders: the folders of other stores under the same prefix.
-        delete_after: the node's delay of deletion, in seconds. 0.2.0 has none.
+        delete_after: the node's delay of deletion, in seconds.
     """
 
     url: str

@@ -11,8 +11,7 @@ Invariants:
 2. An entry uses the lowest format that can express it, which makes rolling upgrades possible. Only the
    entry that opens the reserve, and the snapshots after it, have format 2. The entry that skips revisions
    has format 3.
-3. A transaction may end with a byte for its `Space`. Earlier versions do not read that byte, and it has no
-   effect until the reserve is open.
+3. A transaction may end with a byte for its `Space`. That byte has no effect until the reserve is open.
 
 Integers are little-endian; text and bytes are length-prefixed. Cap'n Proto messages would take ten times as
 long to encode and decode, and every write waits for both.

@@ -57,7 +57,7 @@ VOTER_META_ENTRY: Final = "ww.voter=1"
 VOTE_META_ENTRIES: Final = {True: "ww.vote=yes", False: "ww.vote=no"}
 """The heartbeat metadata of a node whose operator has decided whether it may vote."""
 ABSTAINING_SPARE: Final = "abstains"
-"""Replaces "none" under `REPLICA_META_KEY`. Earlier versions cannot parse it, and so never pick the node."""
+"""Replaces "none" under `REPLICA_META_KEY`. No leader picks such a node."""
 DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5
 LARGE_CLUSTER_MIN_NODES: Final = 7

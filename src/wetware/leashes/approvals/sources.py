@@ -73,7 +73,7 @@ class MergedSource:
         found: dict[str, Question] = {}
         silent: list[str] = []
         for (name, source), answer in zip(sources.items(), answers, strict=True):
-            if isinstance(answer, UnimplementedError):  # an older node without approval requests
+            if isinstance(answer, UnimplementedError):  # a node without approval requests
                 continue
             if isinstance(answer, WetwareError | TimeoutError):
                 silent.append(f"{name}: {str(answer) or 'no answer in time'}")

@@ -4,8 +4,8 @@ Invariants:
 
 1. A session's losses get increasing numbers, so acknowledging one never removes a later one.
 2. Whatever a guest does, a session has at most `MAX_LOSSES`, each of a bounded size.
-3. Release 0.2.0 knows losses only as text. It gets whole sentences of at most `MAX_NOTICE_LENGTH` characters,
-   and the others after it has acknowledged those.
+3. An error carries whole sentences of at most `MAX_NOTICE_LENGTH` characters, and the others follow after
+   its client has acknowledged those.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ __all__ = ["MAX_LOSSES", "MAX_NOTICE_LENGTH", "Kept", "Loss", "LossKind", "Losse
 
 MAX_LOSSES: Final = 8
 MAX_NOTICE_LENGTH: Final = 900
-"""An error must carry a notice whole, or an old client could not acknowledge it."""
 _MAX_DETAIL_LENGTH: Final = 300
 _FIRST_TEXT_NUMBER: Final = 1 << 31
 _MAX_UNIX_TIME: Final = 1e11
@@ -49,7 +48,7 @@ class LossKind(StrEnum):
     ENVIRONMENT = "environment"
     """It lacks environment variables that were asked for, or may have another node's volume."""
     TEXT = "text"
-    """It is described only in words: by an older release, or so that one can read it."""
+    """It is described only in words."""
 
 
 class Kept(StrEnum):
@@ -86,7 +85,7 @@ class Loss:
 
     @classmethod
     def of_text(cls, text: str, kept: Kept = Kept.LAST_SAVE) -> Self:
-        """Return an old notice. Its number follows its text, which an old node can extend at any time."""
+        """Return a loss that has only a text. Its number follows from that text."""
         number = _FIRST_TEXT_NUMBER | zlib.crc32(f"{kept}{text}".encode(errors="replace"))
         return cls(LossKind.TEXT, kept, text[:MAX_NOTICE_LENGTH], number=number)
 
@@ -135,7 +134,7 @@ def notice_of(losses: Iterable[Loss]) -> str:
 
 
 class Receipt(NamedTuple):
-    """Names losses that a client has received. Old clients and old nodes know only the text."""
+    """Names losses that a client has received. Their text counts only if it knows no numbers."""
 
     text: str = ""
     numbers: Sequence[int] = ()
@@ -188,7 +187,7 @@ class Losses:
                 rest.append(loss)
         return replace(self, pending=tuple(rest))
 
-    def for_old_peers(self, *, warnings: bool) -> list[Loss]:
+    def for_one_notice(self, *, warnings: bool) -> list[Loss]:
         """Return the first losses of state, or the first warnings, that fit into one notice."""
         found: list[Loss] = []
         for loss in self.pending:
@@ -197,22 +196,6 @@ class Losses:
                     break
                 found.append(loss)
         return found
-
-    @property
-    def old_report(self) -> str:
-        """The text for an old client: a notice of lost state, and one of warnings."""
-        return notice_of([*self.for_old_peers(warnings=False), *self.for_old_peers(warnings=True)])
-
-    def with_old_text(self, text: str, *, warnings: bool) -> Losses:
-        """Return them as they are if an old node has left `text` in place of `for_old_peers`."""
-        if text == notice_of(shown := self.for_old_peers(warnings=warnings)):
-            return self
-        found = [Loss.of_text(text, Kept.ALL if warnings else Kept.LAST_SAVE)] if text else []
-        return replace(self, pending=(*found, *(each for each in self.pending if each not in shown)))
-
-    def pending_or_text(self, notice: str) -> tuple[Loss, ...]:
-        """Return those of a reply. An old node has sent only `notice`, and needs that text back."""
-        return self.pending or ((Loss(LossKind.TEXT, Kept.LAST_SAVE, notice),) if notice else ())
 
     def to_json(self) -> dict[str, object]:
         """Return the form in which they are stored."""
@@ -232,7 +215,7 @@ class Losses:
 
     @classmethod
     def from_json(cls, found: object) -> Losses:
-        """Parse `to_json`. Return no losses for anything else, so that the text beside it is used."""
+        """Parse `to_json`. Return no losses for anything else."""
         match found:
             case {"pending": list(pending), "last": int(last)} if 0 <= last < _FIRST_TEXT_NUMBER:
                 losses = [_loss_from_json(each) for each in pending[: MAX_LOSSES + 2]]

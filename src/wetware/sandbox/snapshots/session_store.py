@@ -7,7 +7,6 @@ Invariants:
 2. The whole blob is verified before any of it is used: first the hash of each chunk, then the description.
 3. A session is private to the account that saved it. The program that runs the node is the account "", and
    may resume any session.
-4. A session with few and small files has no packs, so that earlier releases can resume it.
 """
 
 from __future__ import annotations
@@ -21,7 +20,6 @@ import threading
 from copy import copy
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, cast
 from weakref import WeakKeyDictionary, WeakValueDictionary, finalize
 
@@ -77,7 +75,6 @@ if TYPE_CHECKING:
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.store import BlobStore
     from wetware.wasm.binary.cid import Cid
-    from wetware.wasm.files.file_nodes import SavedFile
     from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.loader import Loader
@@ -93,9 +90,6 @@ _BLOB_NAME: Final = "session"
 _FILE_BYTES: Final = "bytes of files"
 MAX_INLINE_DESCRIPTION_BYTES: Final = 256 << 10
 """The size above which a session's description is parsed in the compiler process."""
-MAX_UNPACKED_FILES: Final = 100
-MAX_UNPACKED_BYTES: Final = 256 << 10
-"""The number and the size up to which all files are written again by each save (invariant 4)."""
 MAX_VERIFIED_FILES: Final = 10_000
 """The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
@@ -110,7 +104,7 @@ class SessionBlob:
 
     content: LocalBlob
     files: tuple[OwnedFile, ...]
-    packed: PackedFiles | None
+    packed: PackedFiles
 
     @property
     def cid(self) -> BlobCid:
@@ -225,7 +219,6 @@ class SessionStore:
         previous: str = "",
         *,
         may_grow: bool = True,
-        packs: bool = True,
     ) -> BlobCid:
         """Store an account's session provisionally.
 
@@ -235,7 +228,6 @@ class SessionStore:
         Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
         replaces the session with the CID `previous`, the account's quota limits only how much larger the new
         session is. Without `may_grow`, the account can exceed its quota only by the size of `previous`.
-        Without `packs`, earlier releases can resume the session, and their limits for files apply.
 
         See `keep` for errors.
         """
@@ -249,7 +241,7 @@ class SessionStore:
                 allowed = None if may_grow else limit + old.size
             store.add_hold_within_limit(cid, Hold(account, "named", private=True), allowed)
 
-        stored = await self._store_and_pin_blob(saved, pin, account, packs=packs)
+        stored = await self._store_and_pin_blob(saved, pin, account)
         cid = stored.cid
         if allowed is not None and self.bucket is not None and stored.blob and str(cid) != previous:
             try:
@@ -290,8 +282,6 @@ class SessionStore:
         saved: SavedSession,
         pin: Callable[[BlobCid], None],
         shares: str | None = None,
-        *,
-        packs: bool = True,
     ) -> LoadedSession:
         """Add a session's blob to the node's blob store, and pin the blob.
 
@@ -301,14 +291,14 @@ class SessionStore:
         state, blob = saved.state, saved.blob
         if blob is None:
             source = (state.source or await self._source_file(state.program)) if state else None
-            blob = await asyncio.to_thread(self._make_blob, saved, source, shares, packs=packs)
+            blob = await asyncio.to_thread(self._make_blob, saved, source, shares)
         fetcher = await self._blobs.ensure_open()
         imported = {run.file for run in self._imported.get(state.image.file, ())} if state else set()
         imported |= self._resident_source
 
         def pin_and_free_packs(cid: BlobCid) -> None:
             pin(cid)
-            for file in (*(blob.packed.files if blob.packed else ()), *imported.intersection(blob.files)):
+            for file in (*blob.packed.files, *imported.intersection(blob.files)):
                 # The stored copy replaces the one in memory, which is charged to no process.
                 with contextlib.suppress(OSError):
                     stored = OwnedFile(fetcher.store.content_path(self._hash_file(file).content.key))
@@ -362,25 +352,20 @@ class SessionStore:
         if gone is not None and (await self._blobs.ensure_open()).peers is not None:
             await self._copies().delete_replicas(gone, self._account)
 
-    def _make_blob(
-        self, saved: LoadedSession, source: OwnedFile | None, shares: str | None, *, packs: bool
-    ) -> SessionBlob:
+    def _make_blob(self, saved: LoadedSession, source: OwnedFile | None, shares: str | None) -> SessionBlob:
         if saved.state is None or source is None:
             description = SessionDescription("", 0, [], [], 0, 0, saved.limits)
             paths = layout.PROGRAM_PATH, layout.COMPONENT_PATH, layout.IMAGE_PATH
             files = dict[str, OwnedFile].fromkeys(paths, _memory_file(b""))
         else:
             description, files = self._describe_memory(saved.state, saved.limits, source, shares)
-        description, packed = replace(description, step_limits=saved.step_limits), None
-        if (listed := _list_if_small(saved) if packs else layout.listed_files(saved.files)) is not None:
-            description = replace(description, files=listed)
-        else:
-            packed = pack_files(saved.files)
-            files_id = secrets.token_hex(16) if saved.files_are_newer else ""
-            description = replace(description, packed=packed.describe(), files_id=files_id)
-            files.update((layout.pack_path(number), file) for number, file in enumerate(packed.files))
-        contents = layout.concatenate_file_contents(description.files, saved.limits)
-        files[layout.FILE_CONTENTS_PATH] = _memory_file(contents)
+        packed = pack_files(saved.files)
+        files_id = secrets.token_hex(16) if saved.files_are_newer else ""
+        description = replace(
+            description, packed=packed.describe(), files_id=files_id, step_limits=saved.step_limits
+        )
+        files.update((layout.pack_path(number), file) for number, file in enumerate(packed.files))
+        files[layout.FILE_CONTENTS_PATH] = _memory_file(b"")
         files[layout.DESCRIPTION_PATH] = _memory_file(layout.encode(description))
         hashed = {path: (self._hash_file(file), file.descriptor) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_open_files(_BLOB_NAME, hashed), tuple(files.values()), packed)
@@ -448,7 +433,7 @@ class SessionStore:
         elif saved.state and not self._loader.owns_program(saved.state.program):  # of another embedded node
             saved = await self.open((await self.keep(saved)).cid)
         if saved.state is None:
-            raise LocalError("the saved session has only files: upgrade this client to resume it")
+            raise LocalError("the saved session has only files: start a new interpreter with them")
         program = ResumedProgram(saved.state)
         if program.budget(limits.memory).memory_bytes < saved.size:
             raise LimitError(
@@ -587,18 +572,6 @@ class SessionStore:
             self._verified[version] = None
             if len(self._verified) > MAX_VERIFIED_FILES:
                 self._verified.pop(next(iter(self._verified)), None)
-
-
-def _list_if_small(saved: LoadedSession) -> list[SavedFile] | None:
-    """Return the files for the session's description, or None if they need packs."""
-    nodes = saved.files.nodes
-    if saved.files_are_newer or len(nodes) > MAX_UNPACKED_FILES:
-        return None
-    sizes = [nodes[each.inode].size for each in islice(saved.files.walk(), MAX_UNPACKED_FILES + 1)]
-    if len(sizes) <= MAX_UNPACKED_FILES and sum(sizes) <= MAX_UNPACKED_BYTES:
-        with contextlib.suppress(LocalError):
-            return layout.listed_files(saved.files)
-    return None
 
 
 def _load_state(

@@ -138,7 +138,7 @@ class BlobFetcher:
             if access is None or not viewer.can_fetch(access):
                 return False
             if claim and not access.unclaimed:
-                self.store.add_hold(cid, Hold(viewer.account, "cached", viewer.private), manifest.size)
+                self.store.add_hold(cid, Hold(viewer.account, "cached", viewer.private))
             return True
 
     async def is_readable_on_any_node(self, cid: BlobCid, viewer: Principal) -> bool | None:

@@ -1,9 +1,7 @@
 """Stores the records of which accounts use each blob (`Hold` in `core/access.py`).
 
-    ROOT/pins/DIGEST      the holds that protect the blob from eviction
-    ROOT/cached/DIGEST    the other holds
-
-A pin file also has the fields of the single pin that earlier versions read and write.
+ROOT/pins/DIGEST      the holds that protect the blob from eviction
+ROOT/cached/DIGEST    the other holds
 """
 
 from __future__ import annotations
@@ -11,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.secret_files import write_private
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
@@ -70,8 +68,8 @@ class HoldRecordStore:
             self._indexed_at = changed
         return self._index
 
-    def write(self, digest: str, holds: Sequence[Hold], size: int = 0) -> None:
-        """Replace the `Hold` records of a blob, whose total size is `size` bytes."""
+    def write(self, digest: str, holds: Sequence[Hold]) -> None:
+        """Replace the `Hold` records of a blob."""
         self._on_change(digest)
         current = self._folder_mtimes() == self._indexed_at
         holds = sorted(holds, key=lambda hold: _HOLD_PRECEDENCE.index(hold.kind))
@@ -82,7 +80,7 @@ class HoldRecordStore:
             if not part:
                 (folder / digest).unlink(missing_ok=True)
             elif part != _read(folder / digest):
-                write_private(folder / digest, _encode_holds(part, size), replace=True)
+                write_private(folder / digest, json.dumps({"holds": part}).encode(), replace=True)
         if holds:
             self._index[digest] = holds
         else:
@@ -93,13 +91,14 @@ class HoldRecordStore:
         return [folder.stat().st_mtime_ns for folder in self._folders]
 
 
-def _encode_holds(holds: Sequence[Hold], size: int) -> bytes:
-    first = holds[0]
-    name = {"named": STORE_REFERENCE_LABEL, "session": _SESSION_HOLD_LABEL}.get(first.kind, first.name)
-    fields: dict[str, Any] = {"name": name, "owner": first.owner, "size": size, "holds": holds}
-    if first.kind == "session":
-        fields["private"] = True
-    return json.dumps(fields).encode()
+def _hold_of_single_pin(fields: Mapping[str, object]) -> Hold:
+    """Convert a pin file without `holds`, as the earliest formats have written it."""
+    name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")
+    if name == STORE_REFERENCE_LABEL:
+        return LEGACY_HOLD._replace(owner=owner)
+    if fields.get("private") or name == _SESSION_HOLD_LABEL:
+        return Hold(owner, "session", private=True)
+    return Hold(owner, "pin", name=name)
 
 
 def _read(path: Path) -> list[Hold]:
@@ -109,16 +108,10 @@ def _read(path: Path) -> list[Hold]:
         return []
     with contextlib.suppress(ValueError, AttributeError, TypeError):
         fields = json.loads(content)
-        if "holds" in fields:
-            holds = [Hold(*hold) for hold in fields["holds"]]
-            if all(hold.kind in _HOLD_PRECEDENCE for hold in holds):
-                return holds
-        else:
-            name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")
-            if name == STORE_REFERENCE_LABEL:
-                return [LEGACY_HOLD._replace(owner=owner)]
-            if fields.get("private") or name == _SESSION_HOLD_LABEL:
-                return [Hold(owner, "session", private=True)]
-            return [Hold(owner, "pin", name=name)]
+        holds = (
+            [Hold(*hold) for hold in fields["holds"]] if "holds" in fields else [_hold_of_single_pin(fields)]
+        )
+        if all(hold.kind in _HOLD_PRECEDENCE for hold in holds):
+            return holds
     # A damaged file must neither lose the blob nor publish it.
     return [Hold("", "cached" if path.parent.name == "cached" else "pin", private=True)]

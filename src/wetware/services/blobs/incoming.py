@@ -286,7 +286,7 @@ class IncomingBlob:
                 _flush_to_disk(self._store.root / "contents")
                 if self._viewer.account:  # before the manifest: a blob without holds is not private
                     hold = Hold(self._viewer.account, "cached", self._viewer.private)
-                    self._store.add_hold(self._cid, hold, self.manifest.size)
+                    self._store.add_hold(self._cid, hold)
                 encoded = self.manifest.encode()
                 if not manifest.exists():
                     changes.append(size_on_disk(len(encoded)))

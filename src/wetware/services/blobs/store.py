@@ -333,9 +333,9 @@ class BlobStore:
                 raise NoBlobError(f"the blob {cid} is not on this node: fetch it first")
             if limit is not None:
                 self._check_storage_limit(hold.owner, cid, manifest, limit)
-            self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)
+            self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]))
 
-    def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
+    def add_hold(self, cid: BlobCid, hold: Hold) -> None:
         """Add a `Hold` record to a blob without checking limits. The caller must have the store's lock."""
         holds = self.holds.read(cid.hex)
         if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
@@ -348,7 +348,7 @@ class BlobStore:
                 return old == LEGACY_HOLD or (old.owner, old.kind) == (hold.owner, "cached")
             return old.owner == hold.owner and old.kind in (hold.kind, "cached")
 
-        self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold], size)
+        self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold])
 
     def release(self, cid: BlobCid, chosen: Callable[[Hold], bool], *, remove: bool = False) -> list[Hold]:
         """Delete the blob's `Hold` records for which `chosen` returns true, and return those records.
@@ -367,7 +367,7 @@ class BlobStore:
                 if any(hold.kind == "named" or hold == _BACKUP_HOLD for hold in gone) and any(
                     cid.hex in names for names in self._retained
                 ):
-                    self.holds.write(cid.hex, [_BACKUP_HOLD], stored.size)
+                    self.holds.write(cid.hex, [_BACKUP_HOLD])
                     return gone
                 self.space.remove(cid)
                 self._manifest_cache.pop(cid, None)
@@ -376,7 +376,7 @@ class BlobStore:
                     cached = {hold.owner: Hold(hold.owner, "cached", hold.private) for hold in gone}
                     owners = {hold.owner for hold in rest}
                     rest += [h for h in cached.values() if (h.owner or h.private) and h.owner not in owners]
-                self.holds.write(cid.hex, rest, 0 if stored is None else stored.size)
+                self.holds.write(cid.hex, rest)
             return gone
 
     def discard(self, cid: BlobCid, chosen: Callable[[Hold], bool]) -> None:

@@ -153,9 +153,7 @@ class Upload:
         with self._store.locked():
             manifest = self._store.manifest(cid)
             if manifest is not None and self._viewer.account:
-                self._store.add_hold(
-                    cid, Hold(self._viewer.account, "cached", self._viewer.private), manifest.size
-                )
+                self._store.add_hold(cid, Hold(self._viewer.account, "cached", self._viewer.private))
             return manifest is not None
 
     def close(self) -> None:

@@ -429,7 +429,7 @@ class GuestNetwork:
         """Query the HTTP capability about a host and port."""
         if self.http is None:
             return _HttpPort()
-        # Programs poll, and the leash of an older version counts each question as a call.
+        # Programs poll, so the answer is cached.
         if (known := self._http_ports.get((host, port))) is None:
             try:
                 answer = await LoopbackGrants(hook_of(self.http)).grants_loopback(host=host, port=port)
@@ -437,7 +437,7 @@ class GuestNetwork:
                 known = _HttpPort(not answer.granted, schemes)
             except OverloadedError:  # cached, this would cost all later connections their secret headers
                 return _HttpPort()
-            except WetwareError:  # an older or a custom capability, whose responses must tell
+            except WetwareError:  # a custom capability, whose responses must tell
                 known = _HttpPort()
             if len(self._http_ports) < _MAX_CACHED_PORTS:
                 self._http_ports[host, port] = known

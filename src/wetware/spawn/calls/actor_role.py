@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 __all__ = ["IMPORTS_VARIABLE", "IN_ACTOR", "STOP", "THIS_ACTOR", "ActorRole"]
 
 IMPORTS_VARIABLE: Final = "__wetware_imports__"
-"""The global of an actor's main module that lists its `imports`. A node of 0.4 ignores it."""
+"""The global of an actor's main module that lists its `imports`."""
 IN_ACTOR: Final = [False]
 """Whether this program is an actor. It then has all that its classes refer to, so its children run it too."""
 STOP: Final = "__stop__"

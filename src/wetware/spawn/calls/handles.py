@@ -9,8 +9,8 @@ Invariants:
 1. Only an instance of a class with `_handle_kind` is a handle. Nothing is exported here.
 2. A handle replaces only its own placeholder, so a leash never judges other data in its stead.
 3. A host's function gets a handle only for a parameter whose type hint claims it (`Unclaimed`).
-4. A call has its places under the keyword 0, and a reply has `raised`. So a receiver before 0.4 raises, and
-   never takes a placeholder for data.
+4. A call has its places under the keyword 0, and a reply has `raised`. So an interpreter of format 12
+   raises, and never takes a placeholder for data.
 
 Tests: `tests/spawn/test_handles.py`.
 """
@@ -284,7 +284,7 @@ def receiving_handles(
 
     def build(index: int, kind: str, details: list[object]) -> object:
         if index >= len(capabilities) or not (capability := capabilities[index]):
-            raise ValueError("a handle was lost on its way: upgrade all nodes to wetware 0.4")
+            raise ValueError("a handle was lost on its way: the message has no capability for it")
         # An actor may return the handle of a stranger, who could otherwise pose as its creator.
         is_stranger = conventions.secret and OWN_OBJECT not in details
         inherited = conventions._replace(secret=0) if is_stranger else conventions

@@ -391,7 +391,7 @@ class FileTree(TreeLocks):
             mark = entry.mode & MARK_MASK if stat.S_ISREG(entry.mode) else 0
             if entry.folder == UNLINKED and (mounted in marked or entry.inode in inputs):
                 raise FileError(abi.EINVAL)  # a forged save: an input would lose its name, or get another
-            if len(inputs.get(entry.inode, ())) == 2:  # an earlier release has added a hard link
+            if len(inputs.get(entry.inode, ())) == 2:  # format 13 has added a hard link
                 node = self._restore_entry(folder, entry, nodes[entry.inode])
             elif mark in (SHARED_BITS, SPARE_BITS):  # each name gets its own node, and the first the content
                 names = inputs.setdefault(entry.inode, [])
@@ -448,7 +448,7 @@ class FileTree(TreeLocks):
             original.node.space.used += original.node.size
         if is_next_inode_free:  # see `TreeStorage.number_consecutively`
             copy.node.inode += 1
-        else:  # an earlier release has used it
+        else:  # format 13 has used it
             copy.node.inode = self._storage.inodes = self._storage.inodes + 1
         self._storage.share(original.node, copy.node, (original.folder, copy.folder), is_spare=first.is_spare)
 

@@ -206,7 +206,7 @@ class SavedFiles:
                     nodes[spare] = SavedNode(_FOLDER, each.modified, (), {})
                 folder = nodes[folder].names[parent]
             inode, node = each.inode, _node_of(each)
-            # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
+            # Hard links share an inode. Early formats have restored them as copies, which may differ by now.
             if inode in nodes and (each.content is None or nodes[inode] != node):
                 inode = spare = spare + 1
             nodes[folder].names[name], nodes[inode] = inode, node

@@ -46,7 +46,7 @@ PORT_PART_BYTES: Final = 64 << 10
 PORT_HEADROOM_BYTES: Final = 4 << 20
 """The memory that connections to ports leave free under each limit, for the sandbox and its owner."""
 TERMINAL_COMMAND: Final = "ww-terminal"
-"""The host's command that runs its arguments with keys as stdin, and one output. Older nodes lack it."""
+"""The host's command that runs its arguments with keys as stdin, and one output."""
 INTERRUPT_KEY: Final = b"\x03"
 INTERRUPT_KEY_SIGNAL: Final = 16  # SIGSTKFLT, which Linux does not use
 """A terminal takes it as a SIGINT that an `INTERRUPT_KEY` follows. A plain SIGINT discards no input."""

@@ -5,8 +5,8 @@
     interpreter.wasm    the interpreter
     interpreter.image   its original memory image
     pages/N             pages that differ from that image; shared with earlier snapshots
-    files               the concatenated content of the files that the description lists
-    packs/N             the files, if it lists none (`file_packs.py`); shared with earlier snapshots
+    packs/N             the files (`file_packs.py`); shared with earlier snapshots
+    files               empty; without packs, up to format 14, the content of the files that are listed
 
 In a session that has only files, the program and the interpreter's two files are empty. They exist because
 every release keeps a blob private if it has these names.
@@ -18,10 +18,9 @@ Invariants:
 2. `VERSION` is the version of this format. `PROTOCOL_VERSION` is that of the protocol between interpreter and
    host (`guest/runner/guest.wit`, `guest/snippets.py`). Raise it once per release in which the interpreter
    needs anything new from its host. A node refuses a session with a higher version than its own.
-3. A session records the version that its interpreter was built with, whichever node saves it. So older nodes
-   can still resume their own durable functions after a newer node has run them. They refuse a session with
-   packs, which has version 3.
-4. Durable functions that start with a new interpreter are hidden from older nodes by `RUNTIME_VERSION`
+3. A session records the version that its interpreter was built with, whichever node saves it. So a node of
+   the previous release can still resume its own durable functions after a newer node has run them.
+4. Durable functions that start with a new interpreter are hidden from such a node by `RUNTIME_VERSION`
    (`work/core/functions.py`), which must be raised together with `PROTOCOL_VERSION`.
 """
 
@@ -31,20 +30,18 @@ import json
 from base64 import b64decode, b64encode
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.binary.types import PAGE_SIZE
 from wetware.wasm.files.file_tree import SavedFile
-from wetware.wasm.limits import DEFAULT_LIMITS, Limits
+from wetware.wasm.limits import Limits
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
     from wetware.base.limit_table import Values
-    from wetware.wasm.files.saved_files import SavedFiles
 
 __all__ = [
     "COMPONENT_PATH",
@@ -58,21 +55,13 @@ __all__ = [
     "PackList",
     "PlacedPages",
     "SessionDescription",
-    "concatenate_file_contents",
     "decode",
     "encode",
-    "listed_files",
-    "max_content_bytes",
     "pack_path",
     "pages_file_path",
 ]
 
 VERSION: Final = 3
-_LIMITS_OF_VERSION_1: Final = frozenset(
-    {"memory", "deadline", "cpu", "output", "children", "descriptors", "subprocesses", "files"}
-    | {"total_processes", "total_memory", "total_cpu"}
-)
-"""Only a session with a further limit has version 2, because readers of version 1 would drop that limit."""
 PROTOCOL_VERSION: Final = 4
 DESCRIPTION_PATH: Final = "session.json"
 PROGRAM_PATH: Final = "program"
@@ -129,8 +118,7 @@ class SessionDescription:
         name: The name of its program (argument 0).
         memory: The size of its memory in bytes; 0 if it has only files.
         pages: The location of the pages that differ from the interpreter's image, sorted by offset.
-        files: Its files. The JSON form has each file's size instead of its content, and lists the file modes
-            separately.
+        files: Its files, if it has no packs. They are only decoded.
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
         limits: Its limits.
@@ -138,7 +126,7 @@ class SessionDescription:
         packed: Its packs, which take the place of `files`.
         files_id: If the files are newer than the memory, a random text. Without it, two sandboxes could have
             one CID, and replacing the save of either would delete both.
-        step_limits: The limits of each snippet, if it has any. Earlier versions ignore them.
+        step_limits: The limits of each snippet, if it has any.
     """
 
     name: str
@@ -166,11 +154,10 @@ def pack_path(number: int) -> str:
 
 def encode(description: SessionDescription) -> bytes:
     """Encode a description as `session.json`."""
-    modes = {each.path: each.mode for each in description.files if each.mode is not None}
-    version, more = 1 if description.limits.as_dict().keys() <= _LIMITS_OF_VERSION_1 else 2, {}
+    version, more = 2, {}  # a worker's snapshot sends its files separately
     if (packed := description.packed) is not None:
         packs = [(count, b64encode(flags).decode()) for count, flags in packed.packs]
-        version, more = 3, {**packed._asdict(), "packs": packs, "files_id": description.files_id}
+        version, more = VERSION, {**packed._asdict(), "packs": packs, "files_id": description.files_id}
     return json.dumps(
         {
             "version": version,
@@ -178,8 +165,7 @@ def encode(description: SessionDescription) -> bytes:
             "name": description.name,
             "memory": description.memory,
             "pages": [list(run) for run in description.pages],
-            "files": [_encode_file(each) for each in description.files],
-            **({"modes": modes} if modes else {}),
+            "files": [],
             "clock": description.clock,
             "cpu_ns": description.cpu_ns,
             "limits": description.limits.as_dict(),
@@ -188,39 +174,6 @@ def encode(description: SessionDescription) -> bytes:
         },
         separators=(",", ":"),
     ).encode()
-
-
-def listed_files(files: SavedFiles) -> list[SavedFile]:
-    """Return the files for a description without packs. Raises `LocalError` if `decode` would refuse them."""
-    listed = files.paths()
-    emptied = [each._replace(content=b"") if isinstance(each.content, bytes) else each for each in listed]
-    try:
-        _decode_files(list(map(_encode_file, emptied)), {}, b"")
-    except ValueError as error:
-        raise LocalError(f"the names or times of the files cannot be saved ({error}); remove them") from None
-    return listed
-
-
-def max_content_bytes(limits: Limits) -> int:
-    """Return the maximum total size of the files that a description lists, with room for those in `/tmp`."""
-    return min(MAX_CONTENT_BYTES, max(MAX_FILE_BYTES, limits.file_bytes) + MAX_FILE_BYTES)
-
-
-def concatenate_file_contents(files: Iterable[SavedFile], limits: Limits = DEFAULT_LIMITS) -> bytes:
-    """Return the concatenated content of the regular files. Raises `LocalError` if it is too large."""
-    contents = [each.content for each in files if isinstance(each.content, bytes)]
-    if (size := sum(map(len, contents))) > (allowed := max_content_bytes(limits)):
-        raise LocalError(
-            f"the session's files are too large: {size} bytes, counting each hard link "
-            f"(maximum {allowed}); remove some files"
-            + (", or raise the limit `files`" if allowed < MAX_CONTENT_BYTES else "")
-        )
-    return b"".join(contents)
-
-
-def _encode_file(saved: SavedFile) -> list[object]:
-    content = len(saved.content) if isinstance(saved.content, bytes) else saved.content
-    return [saved.path, saved.inode, saved.modified, content]
 
 
 def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) -> SessionDescription:

@@ -1,7 +1,7 @@
 """The times at which the lines of a captured stream were written.
 
 `Process.log` returns them like a further part of the stream: a read at `WRITE_TIMES_OFFSET + N` gives the
-entries for the bytes from N on. An older node, or the record of an exited process, has no content there.
+entries for the bytes from N on. The record of an exited process has no content there.
 """
 
 from __future__ import annotations

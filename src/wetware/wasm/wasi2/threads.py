@@ -76,7 +76,7 @@ def _set_park_deadline(caller: Caller, thread: Thread) -> bool:
 
 
 def _unpark(caller: Caller, address: int, count: int) -> None:
-    if not count:  # a saved interpreter may resume on a node of 0.3.0, which does nothing here
+    if not count:  # the interpreter's C library asks whether the host has `memory-call`
         confirm_memory_calls(caller, address)
     elif caller.threads is not None:
         caller.threads.unpark(address, count)

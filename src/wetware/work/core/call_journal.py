@@ -2,8 +2,7 @@
 
     work/ACCOUNT/functions/reply/KEY/ID/CALL    a `JournalEntry`, a newline, and the `Reply` if it is small
 
-`CALL` is the name of a `CountedCall` (`call_keys.py`). Nodes of 0.4.0 ignore these records, and so may
-leave them behind. Invariants:
+`CALL` is the name of a `CountedCall` (`call_keys.py`). Invariants:
 
 1. An entry belongs to one execution, and to the step that wrote it or a later one that continues its keys.
    It is void once a saved state has passed its call, although it is deleted only afterwards.

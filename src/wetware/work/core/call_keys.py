@@ -34,9 +34,9 @@ __all__ = ["CARRIED_KEYS_META_ENTRY", "CARRIED_KEYS_PREFIX", "CallKeys", "Carrie
 __all__ += ["WorkClaim", "interrupted_seconds"]
 
 CARRIED_KEYS_META_ENTRY: Final = "ww.keys=1"
-"""Nodes of 0.2.0 carry keys only while all members announce this."""
+"""The heartbeat entry of a node that can run work."""
 CARRIED_KEYS_PREFIX: Final = "keys-"
-"""Stored among the early answers, so that older nodes also delete it with the next saved state."""
+"""Stored among the early answers, which are deleted with the next saved state."""
 MAX_CARRIED_CALLS: Final = 10_000
 MAX_COUNTED_CALLS: Final = 100_000
 """Further distinct calls share one count, which bounds the memory. Their keys depend on their order."""

@@ -1,7 +1,6 @@
 """The records that say where a durable function's code came from, and what has happened to it. No I/O.
 
-They are separate from those of `functions.py`, because older versions reject unknown fields. Older versions
-do not delete them either, so each one identifies the function that it belongs to.
+An earlier format may have left such a record behind, so each one identifies the function that it belongs to.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ READINESS_OPTIONS: Final = ("start_timeout", "ready_after", "health_host")
 CHILD_PROBLEM_PREFIX: Final = "its child "
 CRASH_PROBLEM_PREFIX: Final = "its application has ended"
 FAILURE_PREFIXES: Final = (CHILD_PROBLEM_PREFIX, CRASH_PROBLEM_PREFIX)
-"""Mark the problems that fail a deployment. Older nodes could not read a `Health` record with a new field."""
+"""Mark the problems that fail a deployment."""
 CHILD_GRACE_SECONDS: Final = 5.0
 """How long a child's problem must last to fail an update. The child may only be waiting for a sibling."""
 START_TIMEOUT_SECONDS: Final = 60.0

@@ -1,7 +1,7 @@
 """The records of durable work in the key-value store, and their keys.
 
-    work/ACCOUNT/NAME/use           the program and the settings of a queue
-    work/ACCOUNT/NAME/program       the same, if it has settings that commit `7f7c4464` does not know
+    work/ACCOUNT/NAME/program       the program and the settings of a queue
+    work/ACCOUNT/NAME/use           the same, as formats 4 to 14 store a simple queue; it takes precedence
     work/ACCOUNT/NAME/turn          serializes the claims in a queue with a concurrency or rate limit
     work/ACCOUNT/NAME/turn/SHARD    the same for the limits of groups (`groups.py`)
     work/ACCOUNT/NAME/job/KEY       a job that has no result yet
@@ -15,10 +15,11 @@ A *task* is a record that one node at a time runs. `schedule.py` chooses tasks b
 `priority`. Each kind of task is a subclass of `Task` with its own key prefix. Invariants:
 
 1. A node leaves a record that `needs` a later version, or has an unknown field, to newer nodes. Fields with
-   default values are omitted, so that older nodes can read records that use no new feature.
-2. A node reads only the key prefixes that it knows, so an older node never runs a newer kind of task.
+   default values are omitted, so that the previous release can read records that use no new feature.
+2. A node reads only the key prefixes that it knows, so it never runs a newer kind of task.
 3. An account can write anything into its own records. An unreadable record raises `LocalError`, and affects
    no other work.
+4. `Record.read` returns today's form, whichever format has stored the record (`old_records.py`).
 
 Tests: `tests/work/test_work_records.py`.
 """
@@ -29,20 +30,21 @@ import math
 import re
 import sys
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, fields
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 from wetware.base.values import plain_data
 from wetware.base.versions import (
     CURRENT_VERSION,
-    UNMARKED_VERSION,
+    PREVIOUS_VERSION,
     TooNewError,
     Version,
     readable_fields,
     with_version,
 )
 from wetware.errors import LocalError
+from wetware.work.core import old_records
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -64,7 +66,7 @@ __all__ = [
     "RECORD_FORMAT",
     "WORK_PREFIX",
 ]
-__all__ += ["Job", "QueueClaim", "QueueConfig", "Record", "RecordKey", "Task", "needs_newer_node"]
+__all__ += ["Job", "QueueClaim", "QueueConfig", "Record", "RecordKey", "Task"]
 __all__ += [
     "ATTEMPT_HISTORY_PREFIX",
     "AttemptHistory",
@@ -74,7 +76,6 @@ __all__ += [
     "ignoring_damage",
     "is_actor_grant",
     "needed_version",
-    "version_for_spec",
 ]
 
 JOBS_GRANT: Final = "jobs"
@@ -118,9 +119,10 @@ class Record:
 
     @property
     def needs(self) -> Version | None:
-        """The version that introduced the newest feature that it uses; None if 0.2.0 has them all."""
-        uses_wasi_http = getattr(self, "wasi_http", False)
-        return version_for_spec(getattr(self, "spec", {})) or (Version(0, 3) if uses_wasi_http else None)
+        """The version that all nodes need for this record; None if the previous release has its features."""
+        return None
+
+    _convert = staticmethod(old_records.without_marks)
 
     def content(self) -> bytes:
         """Encode the record."""
@@ -137,6 +139,7 @@ class Record:
         """Decode a record. Raises `LocalError`."""
         try:
             found = readable_fields(plain_data.decode(content))
+            found = cls._convert(found) if isinstance(found, dict) else found
         except (ValueError, RecursionError) as error:
             raise DamagedRecordError(
                 f"a stored job, service or function record is damaged: {error}"
@@ -171,21 +174,10 @@ def has_actor_grant(spec: Mapping[str, object]) -> bool:
     return isinstance(grants := spec.get("grants"), dict) and any(map(is_actor_grant, grants.values()))
 
 
-def version_for_spec(spec: Mapping[str, object]) -> Version | None:
-    """Return the version that the stored options of a spawn need; None if 0.2.0 has them all."""
-    if has_actor_grant(spec):
-        return Version(0, 5)
-    if spec.get("typed"):
-        return Version(0, 4)
-    mounts = dirs.values() if isinstance(dirs := spec.get("dirs"), dict) else ()
-    is_read_only = any(isinstance(each, str) and each.endswith(READ_ONLY_SUFFIX) for each in mounts)
-    return Version(0, 3) if spec.get("isolation") == "auto" or spec.get("cap_store") or is_read_only else None
-
-
 def needed_version(content: bytes) -> Version:
     """Return the version that an encoded record or result needs, without decoding it."""
     found = _VERSIONED_RECORD.match(content)
-    return Version(int(found[1]), int(found[2])) if found else UNMARKED_VERSION
+    return Version(int(found[1]), int(found[2])) if found else PREVIOUS_VERSION
 
 
 def check_not_too_new(*items: Item | None) -> None:
@@ -211,15 +203,6 @@ def _allowed_field_types(kind: type) -> dict[str, tuple[type, ...]]:
         each.name: each.metadata.get("types") or _ACCEPTED_TYPES.get(usual[each.name], (usual[each.name],))
         for each in fields(kind)
     }
-
-
-def needs_newer_node(spec: Mapping[str, Any], *more: str) -> bool:
-    """Return whether `spec` has an argument that older nodes do not support.
-
-    If so, the record sets its field `named`, which makes nodes of commit `3536b533` skip the record.
-    `more` names additional arguments to treat as unsupported.
-    """
-    return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
 
 @dataclass(frozen=True, slots=True)
@@ -249,15 +232,13 @@ class Job(Task):
     Attributes:
         item: the job's input value, which is passed to the program.
         large: the CID of the blob with the item, if the item is large.
-        files: the CID of the blob with the job's own files, if it has any. Older nodes skip such a job.
-        data_only: True if these files are only data (`job_files.py`), so that nodes of format 5 skip the job.
+        files: the CID of the blob with the job's own files, if it has any.
         group: the name of the group whose limits apply to the job, if any.
     """
 
     item: Any = None
     large: str = ""
     files: str = ""
-    data_only: bool = False
     group: str = ""
 
 
@@ -265,17 +246,11 @@ class Job(Task):
 class AttemptHistory(Record):
     """A job's attempt history, together with its priority, files and trace context.
 
-    These details are stored in a separate record, because older nodes reject unknown fields in the job's
-    record.
-
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
         priority, files, group: the job's priority, files and group, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
-        instance: distinguishes a job's idempotency keys from those of its namesakes. It is stored in front
-            of the attempts, where older versions skip it. They would refuse the record for a further field.
-        is_bound: whether a function is bound to directories, which older nodes would not check. The mark is
-            here because they read this record before a claim, while older clients can do without it.
+        instance: distinguishes a job's idempotency keys from those of its namesakes.
     """
 
     attempts: list[Any] = field(default_factory=list)
@@ -284,26 +259,8 @@ class AttemptHistory(Record):
     trace: str = ""
     group: str = ""
     instance: str = ""
-    is_bound: bool = False
 
-    @property
-    def needs(self) -> Version | None:
-        """See `Record`."""
-        return Version(0, 4) if self.is_bound else None
-
-    def to_plain(self) -> dict[str, object]:
-        """See `Record`."""
-        if self.instance:
-            return Record.to_plain(replace(self, instance="", attempts=[self.instance, *self.attempts]))
-        return Record.to_plain(self)
-
-    @classmethod
-    def read(cls, content: bytes) -> Self:
-        """See `Record`."""
-        runs = super(AttemptHistory, cls).read(content)
-        if runs.attempts and isinstance(runs.attempts[0], str):
-            return replace(runs, instance=runs.attempts[0], attempts=runs.attempts[1:])
-        return runs
+    _convert = staticmethod(old_records.attempts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -318,15 +275,11 @@ class QueueConfig(Record):
         at_once: the maximum number of concurrent jobs in the cluster; 0 for no limit.
         rate: the maximum number of starts per second; 0 for no limit.
         keep: how long results are retained, in seconds; 0 for no expiry.
-        named: see `needs_newer_node`.
-        grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
         group_at_once, group_rate: like `at_once` and `rate`, for each group of jobs.
         paused: True if no job may start.
         backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
-        job_api: set only by earlier versions, so that nodes of format 5 skipped the queue.
-        blob: the CID of a large program file, in place of `source`. Nodes of format 6 skip such a queue.
-        wasi_http: True if the program uses wasi:http, which needs 0.3.
-        where: the placement conditions, which need 0.3.
+        blob: the CID of a large program file, in place of `source`.
+        where: the placement conditions.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -336,34 +289,13 @@ class QueueConfig(Record):
     at_once: int = 0
     rate: float = 0.0
     keep: float = 0.0
-    named: bool = False
-    grants: bool = False
     group_at_once: int = 0
     group_rate: float = 0.0
     paused: bool = False
     backoff: float | None = None
     max_backoff: float | None = None
-    job_api: bool = False
     blob: str = ""
-    wasi_http: bool = False
     where: Sequence[str] = field(default_factory=list)
-
-    @property
-    def needs(self) -> Version | None:
-        """See `Record`."""
-        return super(QueueConfig, self).needs or (Version(0, 3) if self.where else None)
-
-    @property
-    def kind(self) -> str:
-        """The key, relative to its queue, under which this record is stored.
-
-        A record that uses newer settings is stored under a different key, which older nodes do not read.
-        """
-        if self.group_at_once or self.group_rate or self.paused or self.blob or self.needs:
-            return PROGRAM_KEY
-        if self.job_api or self.backoff is not None or self.max_backoff is not None:
-            return PROGRAM_KEY
-        return PROGRAM_KEY if self.at_once or self.rate or self.keep or self.named else QUEUE_CONFIG_KEY
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,7 +34,6 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from wetware.base import versions
 from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError
 from wetware.work.core.records import Record, Task
@@ -75,7 +74,7 @@ RUN_PREFIX: Final = "worker/"
 HEALTH_PREFIX: Final = "worker_health/"
 """The exception: such a record exists only together with its `Run`, and sorts after it."""
 WARNING_PREFIX: Final = "worker_warning/"
-"""Likewise. Nodes of format 9 count a replica with any record under `HEALTH_PREFIX` as unhealthy."""
+"""Likewise. A warning does not make its replica unhealthy."""
 MAX_CAUSE_LENGTH: Final = 300
 _EXCEPTION_PATTERN: Final = re.compile(r'^  File ".*\n(?: .*\n)*(\S.*)', re.MULTILINE)
 SURGE_SLOT_OFFSET: Final = 1000
@@ -115,16 +114,11 @@ class Version(Record):
         name: the program's file name.
         where: the placement conditions (see `placement.Condition`).
         spec: the arguments of each start, as `RemoteNode.spawn` takes them.
-        named: see `needs_newer_node`.
         max_surge: 1 if a new replica must be ready before the old replica is stopped, else 0.
-        grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions that set this field
-            or `max_surge`.
         health: the fields of its `HealthCheck`, if it has one.
-        drain: how long a replica keeps serving after it was taken out, in seconds. Nodes of format 5 skip
-            versions that set this field or `health`.
-        start_timeout, ready_after, health_host: see `Readiness`. Nodes of format 8 skip versions with one.
-        wasi_http: True if the program uses wasi:http, which needs 0.3.
-        actor: for a class of durable actors, its `ClassSettings`. That needs 0.5.
+        drain: how long a replica keeps serving after it was taken out, in seconds.
+        start_timeout, ready_after, health_host: see `Readiness`.
+        actor: for a class of durable actors, its `ClassSettings`.
     """
 
     source: bytes = b""
@@ -132,21 +126,13 @@ class Version(Record):
     name: str = ""
     where: list[str] = field(default_factory=list)
     spec: Mapping[str, Any] = field(default_factory=dict)
-    named: bool = False
     max_surge: int = 0
-    grants: bool = False
     health: Mapping[str, object] = field(default_factory=dict)
     drain: float = 0.0
     start_timeout: float = 0.0
     ready_after: float = 0.0
     health_host: str = ""
-    wasi_http: bool = False
     actor: Mapping[str, object] = field(default_factory=dict)
-
-    @property
-    def needs(self) -> versions.Version | None:
-        """See `Record`."""
-        return versions.Version(0, 5) if self.actor else super(Version, self).needs
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,7 +187,7 @@ class ReadyReplica(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Run(Record):
-    """One run of a replica. Its node writes the record under its lease; older nodes write none.
+    """One run of a replica. Its node writes the record under its lease.
 
     Attributes:
         stopping: why the replica is stopping; empty if it is not.
@@ -212,7 +198,7 @@ class Run(Record):
 
 @dataclass(frozen=True, slots=True)
 class Health(Record):
-    """The problem of a running replica. It is not part of `Run`, which nodes of format 5 have to read."""
+    """The problem of a running replica."""
 
     problem: str = ""
 

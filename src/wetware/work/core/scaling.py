@@ -2,8 +2,7 @@
 
 Invariants:
 
-1. The number to restore has a record of its own, because older nodes must be able to read that of the
-   service. Any current node or client restores the number, also after an older node's rollback.
+1. The number to restore has a record of its own, from which any node or client can restore it.
 2. A number that was set after the update is never overwritten.
 
 Tests: `tests/work/test_releases_simulation.py`.

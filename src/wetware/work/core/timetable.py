@@ -49,10 +49,7 @@ _CRON_ALIASES: Final = {
 
 
 def normalize_cron_expression(line: str) -> str:
-    """Rewrite a cron expression in a form that older nodes accept.
-
-    They reject aliases such as `@daily`, and weekday ranges that end in `sun`.
-    """
+    """Rewrite a cron expression without aliases such as `@daily`, and weekday ranges that end in `sun`."""
     return _CRON_ALIASES.get(line.strip().lower()) or re.sub(
         r"(?<!sun)(?<!0)-sun\b", "-7", line, flags=re.IGNORECASE
     )

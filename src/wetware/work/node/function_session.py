@@ -79,10 +79,7 @@ class Session:
 
         Raises the errors of `Interpreter.save`.
         """
-        # A node of an earlier release may run the next turn.
-        return await sessions.store_provisionally(
-            await self._running.snapshot(), account, previous, packs=False
-        )
+        return await sessions.store_provisionally(await self._running.snapshot(), account, previous)
 
     async def kill(self, reason: ExitReason) -> None:
         """End the process without running its cleanup. A running snippet returns its output so far."""

@@ -1,7 +1,5 @@
 """Lets a node claim a durable function only if it has the function's directories (`volume_bindings.py`).
 
-The binding is a record of its own, because nodes and clients of 0.3.0 refuse unknown fields in the others.
-
 Tests: `tests/work/test_function_volumes.py`.
 """
 
@@ -45,7 +43,7 @@ async def bind_function(
     if bindings is None or not names:
         return {}
     history = History.of(await read(HISTORY_PREFIX), started=task.started)
-    # A new function must not inherit the record that an older client has left when it removed a namesake.
+    # A new function must not inherit a record that the removal of a namesake has left behind.
     stored = await read(VOLUMES_PREFIX) if task.turn or history.has_predecessor else b""
     bound = plain_data.decode(stored) if stored else {}
     if not is_binding(bound):

@@ -276,8 +276,7 @@ class JobRunner(TaskRunner[Job]):
     def _config_of_queue(self, queue: str) -> QueueConfig | None:
         """Return the program of a queue.
 
-        If both records exist, `QUEUE_CONFIG_KEY` takes precedence, because the oldest clients write that
-        record without deleting `PROGRAM_KEY`.
+        If both records exist, `QUEUE_CONFIG_KEY` takes precedence: format 4 has written it later.
         """
         uses = self._queue_programs.get(queue, {})
         return uses.get(QUEUE_CONFIG_KEY) or uses.get(PROGRAM_KEY)

@@ -507,8 +507,7 @@ class ReplicaRunner(TaskRunner[Replica]):
     async def _release_for_replacement(self, place: RecordKey, run: int, wanted: int) -> None:
         """Give up this node's claim on a stopped replica, so that its replacement can start.
 
-        Each replica has two record slots. The record is moved to the first, because older nodes read only
-        that slot.
+        Each replica has two record slots. The record is moved to the first.
         """
         key = str(place._replace(key=str(replica_of(place.key_as_int))))
         while (found := await self.worker.read_record(str(place))) is not None:

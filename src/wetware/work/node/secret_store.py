@@ -82,7 +82,7 @@ class Envelope(Record):
 
 @dataclass(frozen=True, slots=True)
 class _Revision(Record):
-    """The revision of the value in `blobs`. Older nodes could not read an `Envelope` with such a field."""
+    """The revision of the value in `blobs`."""
 
     blobs: list[str] = field(default_factory=list)
     revision: int = 0
@@ -188,7 +188,6 @@ class SecretStore:
                     self._rotated.set()  # in case it is still sealed with an earlier key
                     return
         envelope = await self._encrypt(str(account), name, content)
-        await self._service.require_version(envelope.needs, f"the secret {name!r}")
         await records.put(name, envelope.content(), blobs=[envelope.blob])
         await self._delete_blob(str(account), old)
 
@@ -325,7 +324,7 @@ class SecretStore:
             return
         new = await self._encrypt(account, name, await self._decrypt(account, name, old))
         # First, or a crash would make the value look new. Not in the transaction below, whose keys all pin
-        # the blob: an older node would not unpin it.
+        # the blob.
         with contextlib.suppress(LimitError):  # a full store must not keep the secret on the old key
             await self._keep_revision(account, name, item, new.blob)
         if await records.commit(

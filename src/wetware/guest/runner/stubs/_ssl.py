@@ -285,7 +285,7 @@ class _SSLContext:
             if _SYSTEM_ROOTS.fullmatch(os.fsdecode(path)) and not os.access(path, os.F_OK):
                 self._loaded["node_roots"] = True
             elif path is cafile:
-                # The HTTP proxy needs no file, and a program for 0.3.0 may name one that only the host has.
+                # The HTTP proxy needs no file, and a program may name one that only the host has.
                 with contextlib.suppress(OSError) if node_denies(RELAYS_TLS) else contextlib.nullcontext():
                     self._roots[_read_pem(path)] = None
             elif os.access(path, os.F_OK):

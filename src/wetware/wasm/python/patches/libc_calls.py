@@ -256,7 +256,7 @@ _HELPERS_WAT: Final = f"""
     {" ".join(f"(global $key{n} (mut i32) {_const(0)})" for n in range(len(_PATH_KEY)))}
     {" ".join(f"(global $word{n} (mut i64) (i64.const 0))" for n in (*_STATUS, *_HASH))}
 
-    ;; Globals start anew in each thread and after a snapshot, which may resume on an older node.
+    ;; Globals start anew in each thread and after a snapshot.
     (func $has_memory_call (result i32) (local $word i32)
       (if (i32.lt_s (global.get $support) {_const(0)}) (then
         (global.set $stack (local.tee $word (i32.sub (global.get $stack) {_const(16)})))

@@ -466,7 +466,7 @@ _MODULE_BODY_WAT: Final = f"""
         (i32.store (call $errno) (i32.const {_EMFILE})))))
 
     ;; Only the host knows where an appending write has ended, so it keeps the offset of such a file.
-    ;; The command fails for a pipe, and on a node of 0.2.0.
+    ;; The command fails for a pipe.
     (func $opened (param $descriptor i32) (param $flags i32) (result i32) (local $frame i32)
       (if (i32.and (i32.ge_s (local.get $descriptor) (i32.const 0))
             (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
