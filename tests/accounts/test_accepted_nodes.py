@@ -181,11 +181,11 @@ async def test_client_without_a_policy_fails_over_to_a_node_that_it_never_saw(tm
 
 
 @pytest.mark.slow
-async def test_client_refuses_a_node_that_is_too_old_to_say_whom_it_accepts(tmp_path, monkeypatch):
+async def test_client_refuses_a_node_from_before_the_previous_release(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
         node = (await cluster.login("ada")).node
         [other] = {each.me.text for each in cluster.clusters} - {node.peer}
-        monkeypatch.setattr("wetware.host.account_sessions.PROTOCOL_REVISION", 4)
+        monkeypatch.setattr("wetware.host.account_sessions.CURRENT_VERSION", "0.4")
         with pytest.raises(OutdatedNodesError, match="or stop all nodes"):
             await cluster.login("ada")
         with pytest.raises(OutdatedNodesError, match=other):

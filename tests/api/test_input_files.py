@@ -10,6 +10,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
 
 from wetware import LimitError, LocalError, Node
+from wetware.base.guest_protocol import snippet_request
 from wetware.sandbox import uploads
 
 pytestmark = PYTHON_GUESTS
@@ -130,8 +131,8 @@ async def test_neither_a_timeout_nor_a_cancellation_cuts_an_upload(node, isolati
 
 
 @pytest.mark.slow
-async def test_node_without_uploads_gets_text_and_refuses_what_would_end_it(node, monkeypatch):
-    monkeypatch.setattr(Node, "takes_uploads", False)
+async def test_interpreter_without_uploads_gets_text_and_refuses_what_would_end_it(node, monkeypatch):
+    monkeypatch.setattr(snippet_request, "VERSION_WITHOUT_UPLOADS", snippet_request.VERSION)
     monkeypatch.setattr(uploads, "_MAX_FILE_TEXT_BYTES", 5 * MIB)
     async with node.interpreter(files={"in/a": DATA}) as python:
         assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == [

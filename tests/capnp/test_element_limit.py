@@ -79,7 +79,7 @@ async def test_long_list_fails_only_its_call_and_results_are_not_limited():
 
 
 async def test_leash_reads_only_what_it_needs_and_records_what_is_too_large(monkeypatch):
-    monkeypatch.setitem(leash.__wrapped__.__globals__, "NODE_COPIED_POINTERS", 100)
+    monkeypatch.setitem(leash.__globals__, "NODE_COPIED_POINTERS", 100)
     records, long = [], {"deletes": ["a"] * 101}
     silent, recorded = (
         pair(leash(Keys(), record=record).client, options=LIMITED)[0].bootstrap(Store)

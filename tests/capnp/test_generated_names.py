@@ -150,42 +150,32 @@ async def test_methods_and_fields_with_reserved_names_can_be_used(schemas):
         async def read(self, *, n, message, context):
             return {"n": n, "message": message}
 
-    class Before(Done):
-        """Uses the names that generated modules had before they kept the schema's names."""
-
-        async def read_(self, *, n, message_, context):
-            return {"n": n, "message_": message_}
-
-    for served in (Now(), Before()):
-        file = pair(served)[0].bootstrap(m.File)
-        assert (await file.read(n=3, message="x")).message == "x"
-        old = await file.read_(n=3, message_="x")
-        assert (old.n, old.message_) == (3, "x")
-        await file.new_()
-        await file.which()
-        await file.from_()
-    mail = m.Mail.new(message_="old", released_=3)
+    file = pair(Now())[0].bootstrap(m.File)
+    read = await file.read(n=3, message="x")
+    assert (read.n, read.message) == (3, "x")
+    await file.new()
+    await file.which()
+    await file.from_()
+    mail = m.Mail.new(message="old", released=3)
     assert (mail.message, mail.released) == ("old", 3)
-    mail.message_ = "new"
-    mail.released = 0
-    read = again(mail)
-    assert (read.message, read.message_, read.released_) == ("new", "new", 0)
-    assert m.Mail.new().released_ == 7
+    assert m.Mail.new().released == 7
 
 
 def test_field_with_a_reserved_name_has_accessors_with_a_trailing_underscore(schemas):
     m = schemas.module(
         "struct Mail { message @0 :List(Text); } struct Envelope { message @0 :Mail; union { read @1 :Mail;"
         " new @2 :List(Text); context :group { a @3 :Text; } } }"
+        " struct Event { union { message @0 :Text; tick @1 :Void; } }"
     )
     mail = m.Mail.new()
-    mail.init_message_(1)[0] = "a"
+    mail.init_message(1)[0] = "a"
     envelope = m.Envelope.new()
-    envelope.init_message_().message = ["b"]
-    assert (list(mail.message), list(again(envelope).message_.message_)) == (["a"], ["b"])
-    assert again(envelope).has_message_
+    envelope.init_message().message = ["b"]
+    assert (list(mail.message), list(again(envelope).message.message)) == (["a"], ["b"])
+    assert again(envelope).has_message
     envelope.init_read_().message = ["c"]
     assert (envelope.which, list(envelope.read_.message)) == ("read_", ["c"])
+    assert m.Event.new(message_="d").which == "message_"
 
 
 MANY = {

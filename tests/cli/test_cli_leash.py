@@ -25,7 +25,7 @@ async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
     async with WebServer({"/": "hello"}) as web:
         made = Http(f"site.test={web.at}")
         held, tcp, _ = apply_leash_file(
-            made, None, rules('[http]\nmost = { get = 1 }\nuntil = "1h"\nrecord = "calls.log"')
+            made, None, rules('[http]\nmax_calls = { get = 1 }\nuntil = "1h"\nrecord = "calls.log"')
         )
         assert tcp is None
         assert (await held.client.get(url="http://site.test/")).response.status == 200
@@ -46,15 +46,15 @@ def test_capabilities_are_unchanged_without_a_leash_file():
     ("text", "problem"),
     [
         ("[http]\nmust = 1", "unknown rule 'must'; valid rules: only, max_calls"),
-        ("[http]\nmost = -1", "0 or more"),
-        ("[http]\nmost = { fetch = 1 }", "no method 'fetch'"),
+        ("[http]\nmax_calls = -1", "0 or more"),
+        ("[http]\nmax_calls = { fetch = 1 }", "no method 'fetch'"),
         ("[http]\nonly = 'get'", "`only` must be a list of names"),
         ("[http]\ndry_run = 'false'", "without quotes"),
         ("[http]\nrecord = 1", "must be a file name"),
         ("[http]\nuntil = 'soon'", "until"),
         ("[http]\nuntil = []", "until"),
         ("http = 1", "must be a table"),
-        ("[tcp]\nmost = 1", r"granted: \[http\]"),
+        ("[tcp]\nmax_calls = 1", r"granted: \[http\]"),
         ("[http", "invalid TOML"),
     ],
 )

@@ -80,13 +80,6 @@ async def test_node_and_doctor_warn_of_tenants_in_shared_mode(tmp_path, caplog):
     assert warnings == [f"{found}: {remedy}" for _, found, remedy in outcomes if remedy]
 
 
-async def test_doctor_does_not_vouch_for_the_default_grant_of_an_older_node(health):
-    assert (await CLUSTER_CHECKS["tenant isolation"](health))[0] == "ok"
-    health.fleet.rows = [replace(row, own=("ww.version=0.3.0",)) for row in health.fleet.rows]
-    state, found, _ = await CLUSTER_CHECKS["tenant isolation"](health)
-    assert (state, found) == ("missing", "cannot check unlisted accounts on nodes of 0.3")
-
-
 @pytest.mark.parametrize("offset", [600, -600])
 async def test_clock_skew_is_reported(health, monkeypatch, offset):
     monkeypatch.setattr("wetware.accounts.monitor.time", SimpleNamespace(time=lambda: time.time() + offset))

@@ -31,7 +31,7 @@ class Mail:
 RULES = """
 [mail]
 object = "tools.py:Mail"
-most = { email = 5 }
+max_calls = { email = 5 }
 ask = true
 """
 

@@ -18,7 +18,6 @@ from waiting import until
 
 import wetware
 from wetware.base.client_silence import MAX_PAUSE_SECONDS, NAMES_END_SECONDS
-from wetware.base.versions import Version
 from wetware.capnp.rpc.vat import Vat
 from wetware.client import own_pauses
 from wetware.cluster.keys.cluster_key import KeyRing
@@ -390,19 +389,15 @@ async def test_client_that_keeps_sending_but_never_reads_is_disconnected(cluster
 
 # --- errors
 @pytest.mark.parametrize(
-    ("node_version", "wall", "monotonic", "cause"),
+    ("wall", "monotonic", "cause"),
     [
-        (Version(0, 4), 45, 45, "its event loop was blocked: upgrade the node"),
-        (Version(0, 5), 45, 0, "its machine was suspended"),
-        (Version(0, 5), MAX_PAUSE_SECONDS, MAX_PAUSE_SECONDS, "its event loop was blocked: run"),
-        (Version(0, 5), 45, 45, ""),
-        (Version(0, 4), 0, 0, ""),
+        (45, 0, "its machine was suspended"),
+        (MAX_PAUSE_SECONDS, MAX_PAUSE_SECONDS, "its event loop was blocked: run"),
+        (45, 45, ""),
+        (0, 0, ""),
     ],
 )
-async def test_error_names_the_side_that_was_silent(
-    cluster, clocks, monkeypatch, node_version, wall, monotonic, cause
-):
-    monkeypatch.setattr("wetware.host.account_sessions.CURRENT_VERSION", node_version)
+async def test_error_names_the_side_that_was_silent(cluster, clocks, wall, monotonic, cause):
     async with program_of(cluster) as program:
         process = await program.spawn()
         async with program.blocked():

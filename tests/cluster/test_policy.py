@@ -180,12 +180,3 @@ def test_limits_accept_sizes_and_durations_with_units():
         '[login]\nlimits = { memory = "64MiB", deadline = "1m30s", output = 5 }'
     ).default.limits
     assert (limits.memory, limits.deadline, limits.output) == (64 << 20, 90.0, 5)
-
-
-def test_renaming_a_leash_rule_does_not_change_the_grant():
-    old, new = (
-        Policy.parse(f'[login]\ngrant = "all"\n[login.leash.store]\n{rule} = 1').default
-        for rule in ("most", "max_calls")
-    )
-    assert new.covers(old)
-    assert new.leashes == old.leashes == {"store": {"max_calls": 1}}

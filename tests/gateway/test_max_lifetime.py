@@ -1,15 +1,13 @@
 """A template's `max_lifetime`. `tests/kept/test_timeouts.py` has the tests of its timing."""
 
-import json
 from datetime import datetime
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from waiting import until
 
-from wetware.base.versions import Version
 from wetware.errors import LocalError
-from wetware.kept.node.ledger import Address, Record
+from wetware.kept.node.ledger import Address
 from wetware.tokens.templates import Template
 
 pytestmark = PYTHON_GUESTS
@@ -62,13 +60,6 @@ async def test_end_of_the_lifetime_stops_a_running_sandbox(gateway):
         await until(lambda: not keeper.awake)
         assert await keeper.ledger.find(Address(gateway.account, box)) is None
         assert (await http.post(f"/sandboxes/{box}/connect", json={})).status_code == 404
-
-
-def test_older_nodes_cannot_read_a_template_or_sandbox_with_a_lifetime():
-    assert Template.parse({"accounts": "all", "max_lifetime": "1d"}).needs == Version(0, 4)
-    record = Record(created=0.0).with_lifetime(5)
-    assert json.loads(record.encode())["needs"] == "0.4"
-    assert Record.decode(record.encode()) == record
 
 
 @pytest.mark.parametrize("value", [0, -1, True, "soon", float("inf")])

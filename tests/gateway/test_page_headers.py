@@ -6,7 +6,6 @@ import pytest
 
 from wetware.errors import LocalError
 from wetware.gateway.page_headers import inward_headers, outward_headers
-from wetware.kept.node.ledger import Record
 from wetware.services.http.core.response_parser import ResponseSyntaxError
 from wetware.tokens.credentials import Credential
 from wetware.tokens.templates import Template
@@ -72,9 +71,7 @@ def test_application_cannot_reach_its_neighbours_or_the_proxy_with_a_header():
             outward(*invalid)
 
 
-def test_older_nodes_cannot_read_what_is_public():
-    assert Template.parse({"accounts": "all", "public_ports": True}).needs == (0, 4)
-    assert (Record(created=1.0, public=True).needs, Record(created=1.0).needs) == ((0, 4), None)
+def test_public_ports_is_not_taken_from_text():
     with pytest.raises(LocalError, match="use true or false"):
         Template.parse({"accounts": "all", "public_ports": "false"})
 

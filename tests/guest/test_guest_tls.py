@@ -330,14 +330,6 @@ link.makefile().read()
         assert await received == b""
 
 
-async def test_https_works_on_a_node_that_knows_no_announcements(node, authority, sites, monkeypatch):
-    monkeypatch.setattr(guest_network, "CONFIRMS_TLS", "")
-    monkeypatch.setattr(guest_network.TlsRequests, "announce", lambda *_: False)
-    http = Http(*sites, tls=ssl.create_default_context(cafile=authority.path))
-    result = await node.run(GET + "get('a.site.test')", values={"ca": authority.pem.decode()}, http=http)
-    assert (result.value, result.stderr) == ("no key", "")
-
-
 async def test_upgrade_request_of_an_older_interpreter_still_gets_https(node, authority, sites):
     source = r"""
 import socket
@@ -382,7 +374,7 @@ async def test_proxy_promises_only_what_it_does(node, authority, sites, source, 
 
 
 @pytest.mark.parametrize(
-    ("source", "warning"),
+    ("source", "refusal"),
     [
         (WRAP % "b.site.test", "cannot verify another name than 'a.site.test'"),
         ("context.minimum_version = ssl.TLSVersion.TLSv1_3", "cannot require TLS 1.3"),
@@ -391,10 +383,9 @@ async def test_proxy_promises_only_what_it_does(node, authority, sites, source, 
         ("context.verify_mode = ssl.CERT_NONE; context.check_hostname = False", ""),
     ],
 )
-async def test_https_settings_of_earlier_programs_keep_working(node, authority, sites, source, warning):
+async def test_http_grant_refuses_only_settings_stricter_than_it(node, authority, sites, source, refusal):
     http = Http(*sites, tls=ssl.create_default_context(cafile=authority.path))
     source = f"{GET}{source}\nget('a.site.test') and get('a.site.test')"
     result = await node.run(source, values={"ca": authority.pem.decode()}, http=http)
-    assert result.value == "no key", result.stderr
-    assert warning in result.stderr
-    assert result.stderr.count("RuntimeWarning") == bool(warning)
+    assert result.value == (None if refusal else "no key"), result.stderr
+    assert (f"SSLError: an HTTP grant {refusal}" in result.stderr) if refusal else not result.stderr

@@ -109,7 +109,7 @@ async def test_crash_is_retained_after_its_spawner_has_gone(isolation):
             await found.link(await node.spawn(SLEEP))
 
 
-async def test_output_is_discarded_on_request_and_for_older_clients():
+async def test_output_is_discarded_on_request_and_unless_its_retention_is_requested():
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         await finished(node, HELLO, stdout="null", stderr="null")

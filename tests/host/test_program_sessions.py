@@ -8,7 +8,6 @@ from wetware.cluster.net.account_login import Account
 from wetware.errors import RemoteError
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.leashes.calls import sanitize
-from wetware.schema.core_capnp import Executor
 from wetware.schema.store_capnp import Store
 
 FOR_PROGRAMS = {"store", "pubsub", "channels", "blobs"}
@@ -69,20 +68,15 @@ async def test_new_capability_is_withheld_from_programs_unless_its_extension_lis
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("leash", ["", "\nleash.exec.max_calls = 100"], ids=["plain", "leashed"])
-async def test_client_without_keys_is_recognised_only_on_its_own_connection(tmp_path, monkeypatch, leash):
+async def test_client_that_sends_no_dial_key_counts_as_a_program(tmp_path, monkeypatch):
     class KeylessAccount(Account):
         async def sign(self, *, challenge, context):
             return {"signed": (await super().sign(challenge=challenge, context=context))["signed"]}
 
     monkeypatch.setattr("wetware.cluster.net.account_login.Account", KeylessAccount)
-    async with tenant_cluster(tmp_path, 2, root='grant = "all"' + leash) as cluster:
-        first, second = await cluster.login("root"), await cluster.login("root")
-        there = cluster.clusters[1].me.binary
-        assert names((await first.session.exec.dial_peer(peer_id=there)).session) > {"jobs", "accounts"}
-        await first.session.cap_store.set(id="executor", cap=first.session.exec)
-        passed = (await second.session.cap_store.get(id="executor")).cap._as(Executor)
-        assert names((await passed.dial_peer(peer_id=there)).session) == FOR_PROGRAMS
+    async with tenant_cluster(tmp_path, 2, root='grant = "all"') as cluster:
+        root, there = await cluster.login("root"), cluster.clusters[1].me.binary
+        assert names((await root.session.exec.dial_peer(peer_id=there)).session) == FOR_PROGRAMS
 
 
 async def test_program_that_dials_can_neither_open_saved_sessions_nor_change_store_members(cluster):

@@ -6,6 +6,7 @@ import pytest
 from cluster_of_nodes import TIMEOUT_SECONDS, IdleNode, NodeFactory, all_see_all
 from waiting import until
 
+import wetware
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.login import AccountSigner
@@ -107,6 +108,19 @@ async def test_policy_determines_which_capabilities_a_session_contains(place):
     with pytest.raises(RemoteError, match=f"the account {CARL.peer} may not log in here"):
         async with client(place, CARL):
             pass
+
+
+async def test_client_states_its_release_at_the_login(place, monkeypatch):
+    replies, sign = [], Account.sign
+
+    async def recording(self, **arguments):
+        replies.append(await sign(self, **arguments))
+        return replies[-1]
+
+    await place.start()
+    monkeypatch.setattr(Account, "sign", recording)
+    async with client(place, ANNA):
+        assert {each["release"] for each in replies} == {wetware.__version__.rpartition(".")[0]}
 
 
 async def test_wrong_or_missing_signer_is_rejected(place):

@@ -10,11 +10,10 @@ from guests_fixtures import PYTHON_GUESTS
 from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH
-from wetware.errors import WetwareError
 from wetware.kept.client import RelayedSandbox
 from wetware.kept.node.ledger import Record
 from wetware.kept.records import StateLostError
-from wetware.sandbox.core.losses import MAX_LOSSES, Kept, Loss, LossKind, Receipt
+from wetware.sandbox.core.losses import MAX_LOSSES, Kept, Loss, LossKind, Receipt, notice_of
 
 pytestmark = PYTHON_GUESTS
 
@@ -29,11 +28,20 @@ def record_with(*losses):
     return Record(created=0.0).with_losses(*losses)
 
 
-def rewritten_by_old_node(record, **texts):
-    return Record.decode(json.dumps(json.loads(record.encode()) | texts).encode())
+def test_losses_that_an_earlier_format_has_stored_as_text_can_be_acknowledged():
+    stored = json.dumps(
+        {"created": 0.0, "notice": "It was restarted.", "warning": "A thread ended."}
+    ).encode()
+    record = Record.decode(stored)
+    assert [(each.kind, each.kept, str(each)) for each in record.losses.pending] == [
+        ("text", "last-save", "It was restarted."),
+        ("text", "all", "A thread ended."),
+    ]
+    assert Record.decode(record.encode()) == record
+    assert not Record.decode(stored).acknowledged(Receipt.of(record.losses.pending)).losses.pending
 
 
-def test_stored_losses_keep_their_values_and_have_text_for_old_nodes():
+def test_stored_losses_keep_their_values_and_have_text_for_the_previous_release():
     record = record_with(ENDED, LOST, ENDED)
     assert Record.decode(record.encode()) == record
     assert [(each.number, each.kind, each.kept) for each in record.losses.pending] == [
@@ -47,11 +55,13 @@ def test_stored_losses_keep_their_values_and_have_text_for_old_nodes():
 @pytest.mark.parametrize("by", ["number", "text"])
 def test_acknowledgement_keeps_an_equal_loss_that_was_added_since(by):
     record = record_with(LOST, ENDED)
-    receipt = Receipt.of(record.losses.pending) if by == "number" else Receipt(record.losses.old_report)
+    receipt = (
+        Receipt.of(record.losses.pending) if by == "number" else Receipt(notice_of(record.losses.pending))
+    )
     assert [each.number for each in record.with_losses(LOST).acknowledged(receipt).losses.pending] == [3]
 
 
-def test_old_client_gets_many_long_losses_in_errors_that_it_can_acknowledge():
+def test_client_gets_many_long_losses_in_errors_that_it_can_acknowledge():
     record, told = record_with(*(replace(LOST, detail=f"{n}\0\ud800" + "é" * 5000) for n in range(5))), ""
     while record.losses.pending:
         with pytest.raises(StateLostError) as raised:
@@ -65,16 +75,6 @@ def test_old_client_gets_many_long_losses_in_errors_that_it_can_acknowledge():
 def test_crash_loop_keeps_the_record_small_and_the_worst_loss():
     losses = record_with(LOST, replace(LOST, kept=Kept.NOTHING), *[LOST] * 100).losses.pending
     assert (len(losses), losses[1].kept, losses[-1].number) == (MAX_LOSSES, Kept.NOTHING, 102)
-
-
-def test_changes_by_an_old_node_replace_the_values_that_it_has_seen():
-    record = record_with(LOST, ENDED)
-    assert [each.kind for each in rewritten_by_old_node(record, notice="").losses.pending] == ["ended-work"]
-    first = rewritten_by_old_node(record, notice=f"{LOST} More.", warning="")
-    assert [(each.kind, str(each)) for each in first.losses.pending] == [("text", f"{LOST} More.")]
-    receipt = Receipt.of(first.losses.pending)
-    assert not first.acknowledged(receipt).losses.pending
-    assert rewritten_by_old_node(first, notice=f"{LOST} More. Again.").acknowledged(receipt).losses.pending
 
 
 @pytest.mark.parametrize("change", [{"kind": "later"}, {"saved": 1e300}, {"number": -1}, {"detail": None}])
@@ -127,11 +127,3 @@ async def test_notice_stays_until_a_client_has_it(tmp_path, number):
             await box.run("pass")
         await box.run("pass")
         assert box.notice == near.notice
-
-        older = boxes.capability.open(id=box.id).sandbox  # it never confirms
-        await lose_state()
-        assert [(await older.run(timeout=-1)).outcome.notice for _ in "12"] == [near.notice, ""]
-        await lose_state()
-        with pytest.raises(WetwareError, match="restarted"):
-            await older.save()
-        await older.save()

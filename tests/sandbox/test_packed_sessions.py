@@ -1,6 +1,5 @@
 """Any files that the limits allow can be saved, and a save stores only what has changed."""
 
-import json
 import os
 
 import pytest
@@ -88,20 +87,15 @@ async def test_newer_files_are_saved_with_an_earlier_memory_or_with_none(node):
         assert (opened.files, opened.files_are_newer, opened.has_memory) == (files, True, memory is first)
 
 
-async def test_small_sessions_and_durable_functions_keep_the_format_of_earlier_releases(node):
-    async def version_of(cid):
-        return json.loads(await node.blobs.read(cid, "session.json"))["version"]
-
+async def test_durable_function_saves_files_whose_paths_no_call_could_pass(node):
     async with node.interpreter() as python:
-        await python.run("import os; os.chdir('/tmp'); open('a', 'w').close()")
-        assert await version_of((await python.save()).cid) == 1
-        await python.run("os.mkdir('deep')" + NEST)  # that format cannot hold such a path
-        assert await version_of((await python.save()).cid) == 3
-        await python.run(UNNEST)
-        await python.run("os.truncate('a', 1 << 20)")
-        assert await version_of((await python.save()).cid) == 3
+        await python.run(
+            "import os; os.chdir('/tmp'); os.mkdir('deep'); open('deep/leaf', 'w').close()" + NEST
+        )
         async with Session(node, {}, str(await python.save())) as function:
-            assert await version_of(await function.save_provisionally(node.sessions, "", "")) == 1
+            cid = await function.save_provisionally(node.sessions, "", "")
+    async with node.interpreter(start=cid) as python:
+        assert (await python.run(UNNEST + "\nos.listdir('deep')")).value == ["leaf"]
 
 
 async def test_files_are_read_only_if_the_node_has_memory_for_them(node, monkeypatch):

@@ -10,7 +10,6 @@ from wetware.kept.client import RelayedSandbox
 from wetware.kept.node.sandbox_server import KeptSandboxServer
 from wetware.sandbox import old_guests
 from wetware.sandbox.replies import Snippet
-from wetware.sandbox.session import launcher
 
 pytestmark = PYTHON_GUESTS
 
@@ -50,19 +49,6 @@ async def test_a_mode_and_not_the_source_decides_whether_modules_are_reloaded(no
         for source in WRITE_MODULE.format(1), READ_MODULE, WRITE_MODULE.format(22):
             await python.run(source)
         assert (await python.run(READ_MODULE)).value == expected
-
-
-async def test_guest_obeys_the_values_and_source_of_a_host_without_a_version(node, monkeypatch):
-    async def without_version(*arguments, real=launcher.initial_request):
-        return {name: field for name, field in (await real(*arguments)).items() if name != "version"}
-
-    monkeypatch.setattr(launcher, "initial_request", without_version)
-    async with node.interpreter(values={"__inline_figures__": True}) as python:
-        assert (await python.run("exit(3)", values={"__survive_exit__": True})).error.name == "SystemExit"
-        assert (await python.run(SEEN)).value == [1000, None, None, None]
-        for source in WRITE_MODULE.format(1), READ_MODULE, WRITE_MODULE.format(22):
-            await python.run(source)
-        assert (await python.run(READ_MODULE)).value == 1
 
 
 @pytest.mark.slow

@@ -490,15 +490,6 @@ async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
             await asyncio.to_thread(request.read)  # this returns when pip has ended
 
 
-@pytest.mark.slow
-async def test_sandbox_works_with_the_installer_of_an_older_program(node, index, monkeypatch):
-    monkeypatch.delattr(Installer, "deliver")
-    index.wheel("tea")
-    async with node.interpreter(installable=["tea"]) as python:
-        assert (await python.run("%pip install tea\nimport tea", timeout=300)).ok
-        assert "Only the operator" in (await python.run("%pip install other", timeout=300)).stderr
-
-
 @needs_shell
 @pytest.mark.slow
 async def test_pip_installs_each_kind_and_names_the_differences(node, index):

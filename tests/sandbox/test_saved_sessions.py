@@ -424,11 +424,13 @@ def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]
     good = SessionDescription("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
     sizes = {"pages/0": 2 * PAGE_BYTES, "pages/1": 4 * PAGE_BYTES}
-    assert decode(encode(good), b"12", 3 << 16, sizes) == good
+    listed = json.loads(encode(good)) | {"files": [["a", 2, 5, 2], ["b", 3, 5, None], ["b/c", 4, 5, "a"]]}
+    stored = json.dumps(listed).encode()  # without packs, as earlier formats have saved it
+    assert decode(stored, b"12", 3 << 16, sizes) == good
     strange = [-1, 0, 1, 3, 1 << 40, 1 << 70, 0.5, "", "x", "../x", "b", None, True, [], {}, [[0, 1, 0, 0]]]
     passed = 0
     for _ in range(3000):
-        tree = json.loads(encode(good))
+        tree = json.loads(stored)
         for _ in range(rng.choice((1, 1, 2))):
             change(tree, rng, strange)
         try:

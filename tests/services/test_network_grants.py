@@ -46,7 +46,7 @@ async def test_policy_grants_network_access_by_name(tmp_path, names):
 
 async def test_call_limit_in_a_policy_is_shared_by_all_logins_of_an_account(tmp_path):
     policy = Policy.parse(
-        '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
+        '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmax_calls = { GET = 1 }'
     )
     async with (
         asyncio.timeout(TIMEOUT_SECONDS),

@@ -2,7 +2,6 @@
 
 import copy
 import dataclasses
-import json
 import pickle
 import re
 from pathlib import Path
@@ -84,10 +83,7 @@ def test_no_node_drops_a_limit_of_a_saved_session(monkeypatch):
     saved = session_format.SessionDescription(
         name="a", memory=0, pages=[], files=[], clock=0, cpu_ns=0, limits=Limits(cpu=1), protocol=1
     )
-    assert json.loads(session_format.encode(saved))["version"] == 1
-    monkeypatch.setattr(session_format, "_LIMITS_OF_VERSION_1", LIMITS.keys() - {"cpu"})
     content = session_format.encode(saved)
-    assert json.loads(content)["version"] == 2
     monkeypatch.setattr(session_format, "_decode_pages", lambda *_: [])
     assert session_format.decode(content, b"", 0, {}).limits.cpu == 1
     with pytest.raises(LocalError, match="unknown limit 'gpus'"):

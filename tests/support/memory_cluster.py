@@ -5,6 +5,7 @@ from functools import partial
 import waiting
 
 from wetware import Node
+from wetware.base.versions import CURRENT_VERSION
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.remote import RemoteNode
 from wetware.cluster.core.policy import AccountLimits, LoginDeniedError, Policy
@@ -17,7 +18,6 @@ from wetware.leashes.approvals.cluster_questions import ClusterApprovals
 from wetware.schema.core_capnp import Session, Terminal, Terminal_Server
 from wetware.schema.peering_capnp import Peering
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.wire import PROTOCOL_REVISION
 
 WAIT_SECONDS = 60
 """Seconds after which a waiting test fails."""
@@ -86,7 +86,7 @@ class Member:
             raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
         session = Session.new(exec=self.node.guests.executor_for_account(account, self.limits))
         session.local.host = "here"
-        session.local.revision = PROTOCOL_REVISION
+        session.local.release = str(CURRENT_VERSION)
         session.local.peer = self.node.guests.remote_nodes.name
         return session
 

@@ -46,7 +46,7 @@ class Disk:
 
     def __init__(self):
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
-        self.histories, self.reasons, self.inherited = {}, {}, {}
+        self.histories, self.reasons = {}, {}
 
     # --- `ReplicaDirectory` interface
     is_copy = must_skip_revisions = False
@@ -70,7 +70,7 @@ class Disk:
         path = f"store.before.{len(self.before)}"
         if reason:
             self.reasons[path] = reason
-        self.saved, self.histories, self.inherited = None, {}, {}
+        self.saved, self.histories = None, {}
         self.must_skip_revisions = False
         return path
 
@@ -82,12 +82,6 @@ class Disk:
 
     def save_history(self, history):
         self.histories = dict(history)
-
-    def pre_upgrade_voters(self):
-        return dict(self.inherited)
-
-    def save_pre_upgrade_voters(self, voters):
-        self.inherited = dict(voters)
 
     def backup(self):
         """Return a copy of `store/`, as an operator would take it."""

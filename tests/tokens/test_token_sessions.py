@@ -12,7 +12,6 @@ from waiting import until
 
 from wetware import Cluster, Node, Policy, connect
 from wetware.base.values import plain_data
-from wetware.base.versions import OutdatedNodesError
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
@@ -230,12 +229,7 @@ async def test_e2b_interpreter_has_only_the_core_packages_if_its_saves_must_stay
         world.cluster.use_policy(world.policy(ada=f'grant = "tenant"\nlimits = {{blobs = "{blobs}"}}'))
         return (await world.node.features.tokens.sandbox_spec(account, "code-interpreter-v1"))["packages"]
 
-    def refuse(*_):
-        raise OutdatedNodesError("a node has 0.2.0")
-
     assert [await listed("1GiB"), await listed("900MiB")] == [["numpy", "pandas", "scipy"], ["numpy"]]
-    monkeypatch.setattr("wetware.kv.operations.check_cluster_version", refuse)
-    assert await listed("1GiB") == ["numpy"]
 
 
 @pytest.mark.slow
@@ -508,7 +502,6 @@ class Tally:
 async def test_template_grants_a_durable_actor_of_the_account_that_uses_it(world):
     granted = {"one": {"actor": "Tally/a/b", "only": ["add"]}, "every": "actor:Tally"}
     await world.admin.set_template("default", {**SHARED, "capabilities": granted})
-    assert Template.parse({**SHARED, "capabilities": granted}).needs == (0, 5)
     await (await world.login("bob")).actors.register(Tally)
     bob = await world.session_of("bob")
     assert sorted((await bob.call("describe_template", template=""))["capabilities"]) == ["every", "one"]

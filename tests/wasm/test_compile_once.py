@@ -1,18 +1,14 @@
 """Nodes that start together compile their interpreter once."""
 
 import asyncio
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
-from wetware.wasm.binary.cid import Cid
 from wetware.wasm.compiling import compiler
 from wetware.wasm.compiling.compiled_cache import entry_key
 from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.python import interpreters, sent_interpreter
-from wetware.wasm.runtime.engine import configuration
-from wetware.wasm.system.engine_library import current_library
 
 
 @pytest.mark.parametrize(("waits", "compilations"), [(True, 1), (False, 2)])
@@ -37,19 +33,6 @@ async def test_compiler_takes_the_result_of_another_if_it_may_wait(
     )
     assert (await asyncio.gather(*loading), len(compiled)) == ([b"code"] * 2, compilations)
     assert not list((tmp_path / "cache").glob("*.lock"))
-
-
-async def test_worker_code_has_a_new_key_and_earlier_code_is_still_used(tmp_path):
-    cid, engine = Cid.of(b"program"), SimpleNamespace(command=False, target="")
-    worker = compiler.Compiler(engine, compiler.open_cache(tmp_path / "cache"))
-    settings = f"{configuration(worker=True)} {compiler.REWRITE_VERSION}"
-    earlier = entry_key(
-        cid.digest, engine=f"wasmtime {current_library().identity}", configuration=settings, target=""
-    )
-    assert worker.cache_key(cid, worker=True) != earlier
-    worker.cache.store(earlier, b"code")
-    with await worker.open_cached_worker_code(cid) as file:
-        assert file.read(4) == b"code"
 
 
 async def test_sessions_that_resume_together_compile_once_and_wait_for_no_account(monkeypatch):

@@ -12,7 +12,6 @@ from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.saved_files import ROOT, TMP, UNLINKED, SavedFiles, SavedNode
 from wetware.wasm.files.tree_paths import MAX_DEPTH
-from wetware.wasm.python.session_format import concatenate_file_contents
 
 CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
 
@@ -276,14 +275,12 @@ def test_path_made_too_long_by_a_rename_is_reported(tree):
         tree.saved_files().paths()
 
 
-def test_hard_links_share_one_copy_in_a_snapshot_and_are_not_stored_beyond_its_limit(tree):
+def test_hard_links_share_one_copy_in_a_snapshot(tree):
     write(tree, "tmp/a", bytes(500_000))
     for number in range(100):
         tree.link(3, 0, "tmp/a", 3, f"tmp/{number}")
     saved = tree.saved_files().paths()
     assert len({id(each.content) for each in saved}) == 1
-    with pytest.raises(LocalError, match="counting each hard link"):
-        concatenate_file_contents(saved)
 
 
 def test_result_file_is_copied_and_charged_only_if_it_changes_before_it_is_sent(tree, memory):

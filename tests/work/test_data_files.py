@@ -10,7 +10,6 @@ from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
 from wetware.wasm.python.command_files import shell_commands
-from wetware.work.core.records import Job
 from wetware.work.job_checks import validate_files
 
 pytestmark = PYTHON_GUESTS
@@ -256,13 +255,11 @@ async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path
 
 
 @pytest.mark.slow
-async def test_retried_files_stay_data_and_are_kept_from_older_nodes(node):
+async def test_retried_files_stay_data(node):
     jobs = await node.jobs("q")
     await add_as_guest(node, jobs, {"extra.py": ""})
     await jobs.add(["own"], files={"own": {"extra.py": ""}})
     for _ in range(2):
-        records = await jobs._records_by_key("job/")
-        assert [key for key, item in records.items() if Job.read(item.value).data_only] == ["k"]
         assert await jobs.cancel("k", "own") == await jobs.retry() == 2
     await jobs.use("import extra")
     done = await results(jobs)

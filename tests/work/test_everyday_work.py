@@ -13,7 +13,6 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Shutdown
 from wetware.tokens.client import TokenAdmin
-from wetware.work.core.records import version_for_spec
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
@@ -129,7 +128,6 @@ def test_volume_of_a_job_is_writable_unless_it_says_ro(fleet, tmp_path):
         logs = fleet.ww("job", "logs", name, name, "--follow")
     assert b"Error" in logs.stdout + logs.stderr
     assert [each.name for each in volume.iterdir()] == ["default"]
-    assert version_for_spec({"dirs": {"/d": "v:ro"}})
 
 
 WRITER = """

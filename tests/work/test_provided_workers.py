@@ -26,7 +26,7 @@ from wetware.sandbox import run
 from wetware.services.capstore.core import change_times
 from wetware.services.capstore.server import NodeCapStore
 from wetware.work.core import call_keys
-from wetware.work.core.records import AttemptHistory, RecordKey
+from wetware.work.core.records import RecordKey
 from wetware.work.monitor.problems import find_problems
 from wetware.work.node import call_numbers, named_objects
 
@@ -65,12 +65,6 @@ async def worker(client, target):
 
 async def call(client):
     return await (await (await client.reached()).cap_store.get(NAME))()
-
-
-def test_instance_of_a_job_is_stored_without_a_field_that_older_versions_refuse():
-    runs = AttemptHistory([[1, "node", 1.0, 0.0, ""]], instance="salt/7")
-    assert runs.to_plain().keys() == {"form", "attempts"}
-    assert AttemptHistory.read(runs.content()) == runs
 
 
 def test_hash_of_arguments_ignores_only_the_order_of_mappings():
@@ -298,15 +292,6 @@ async def test_job_waits_for_a_worker_despite_a_leash_on_the_capability_store(cl
     assert not (await until(lambda: jobs.state("a"), lambda state: NAME in str(state.waiting))).begun
     async with worker(cluster.client, lambda: "paid"):
         assert (await jobs.result("a", wait=PATIENCE)).value == "paid"
-
-
-@pytest.mark.slow
-async def test_running_worker_names_an_old_node_that_has_joined(cluster, monkeypatch, caplog):
-    monkeypatch.setattr("wetware.client.worker.CHECKS_PER_LISTING", 1)
-    async with worker(cluster.client, lambda: "paid"):
-        monkeypatch.setattr("wetware.client.worker.version_of", lambda *_: (0, 3))
-        await until(lambda: f"upgrade {cluster.client.node}" in caplog.text)
-        assert await call(cluster.client) == "paid"
 
 
 @pytest.mark.slow

@@ -22,7 +22,6 @@ from wetware.base.system.secret_files import write_private
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.net.addresses import Address
 from wetware.errors import LocalError, WetwareError
-from wetware.kv.internal_records import InternalRecords
 from wetware.serving.routed_addresses import STALE_ROUTE_SECONDS
 from wetware.testing.cluster import LocalCluster
 from wetware.work.core.records import RecordKey
@@ -92,13 +91,6 @@ async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, a
                 idle.enter_context(socket.create_connection(("127.0.0.1", port)))
             for path, status in ((check["path"], check["status"]), ("/", 503)):
                 assert (await asyncio.to_thread(fetch, port, path, **check["headers"]))[0] == status
-
-        records = InternalRecords(cluster.nodes[0].features.kv.store.service)
-        older = Endpoint(ada.id, "web", "http://192.0.2.1:80")  # on a node that would fail the check
-        await records.put(key := f"endpoint/{ada.id}/web/1/1", older.content())
-        services = json.loads((await provider.respond(POLL)).body)["http"]["services"]
-        assert [name for name in services if "healthCheck" in services[name]["loadBalancer"]] == ["web_bob"]
-        await records.delete(key)
 
         forged = replace(Replica.read((await bob.node.work.get("web/copy/0")).value), address=target)
         await bob.node.work.put(f"endpoint/{bob.id}/web/0/1", Endpoint(bob.id, "web", target).content())

@@ -5,7 +5,6 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
 from wetware.errors import LocalError
-from wetware.work.core.records import version_for_spec
 from wetware.work.services import ServiceSpec
 from wetware.work.stored_spec import stored_spec
 
@@ -31,9 +30,9 @@ asyncio.run(main())
 """
 
 
-def test_only_a_service_with_the_store_needs_a_newer_node():
+def test_service_stores_only_whether_it_has_the_capability_store():
     assert stored_spec({"cap_store": False}, ServiceSpec, "run") == {}
-    assert version_for_spec(stored_spec({"cap_store": True}, ServiceSpec, "run"))
+    assert stored_spec({"cap_store": True}, ServiceSpec, "run") == {"cap_store": True}
     with pytest.raises(LocalError, match="cap_store=True"):
         stored_spec({"cap_store": object()}, ServiceSpec, "run")
 

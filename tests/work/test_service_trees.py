@@ -83,7 +83,7 @@ async def test_failing_descendant_fails_a_deployment_and_an_update(tmp_path, mon
             await service.ready()
 
 
-async def test_warning_is_not_stored_where_older_nodes_read_it_as_a_problem(tmp_path):
+async def test_warning_is_not_stored_as_a_problem(tmp_path):
     (program := tmp_path / "tree.py").write_text(TREE)
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
         node = (await cluster.login("ada")).node

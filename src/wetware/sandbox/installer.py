@@ -222,7 +222,7 @@ class Installer:
         }
 
     async def fetch(self, requested: list[str], present: list[str]) -> int:
-        """Like `deliver` without options, for older interpreters. Return the size, or raise a refusal."""
+        """Like `deliver` without options, for interpreters up to format 11. Return the size, or raise."""
         return _size_of(await self._serve(requested, [], present, frozenset(), _ONLY_AT_THE_START))
 
     async def fetch_wheels(self, requested: list[str], constraints: list[str], present: list[str]) -> int:
@@ -388,7 +388,7 @@ def _extras(requirement: str) -> set[str]:
 
 
 def _size_of(archive: _Archive) -> int:
-    """Return an archive's size, or raise the error that an older interpreter expects."""
+    """Return an archive's size, or raise the error that an interpreter of format 11 expects."""
     if archive.size:
         for each in archive.findings:
             if each.chosen:  # nobody in the sandbox learns of it

@@ -1,4 +1,4 @@
-"""Translates requests for the interpreters of releases up to 0.2.0, and their printed reports into replies.
+"""Translates requests for the interpreters of formats up to 12, and their printed reports into replies.
 
 A saved session keeps its interpreter for ever. Those up to format 11 know only `source` and `values`.
 The source in this module uses the names of the versions that it is for.

@@ -25,7 +25,7 @@ __all__ = ["LARGE_UPLOAD_BYTES", "Upload", "encode_with_upload"]
 LARGE_UPLOAD_BYTES: Final = 1 << 20
 """From this size on, a run's upload goes through a pipe, and a session's start waits for it."""
 _MAX_FILE_TEXT_BYTES: Final = 128 << 20
-"""The most that an earlier interpreter can pass to its host, where each byte above 127 counts twice."""
+"""The most that an interpreter of format 12 can pass to its host, where each byte above 127 counts twice."""
 _MIN_BYTES_PER_SECOND: Final = 4 << 20
 _MIN_FILES_PER_SECOND: Final = 1000
 

@@ -61,9 +61,9 @@ UNTRUSTED_DETAILS: Final = "wetware|untrusted"
 FIRST_CALL_WITH_DETAILS: Final = 1 << 40
 """A guest's direct calls from this number on get NUL and the details after a reason. Format 6 uses 1."""
 FIRST_CALL_WITH_HANDLES: Final = 1 << 41
-"""From this number on, the guest takes an extended reply over its connection (`host_object.capnp`)."""
+"""From this number on, the guest takes an extended reply over its connection. Format 12 does not."""
 FIRST_CALL_WITH_PARTS: Final = 1 << 42
-"""From this number on, the guest accepts a reply with raw parts and arrays."""
+"""From this number on, the guest accepts a reply with raw parts and arrays. Format 13 does not."""
 _MAX_NAME_LENGTH: Final = 64
 _MAX_AMOUNT: Final = 1 << 64
 

@@ -22,7 +22,7 @@ __all__ = ["FINDER", "FORMER_SITE_PACKAGES", "SITE_PACKAGES", "is_in_replaced_pa
 SITE_PACKAGES: Final = f"{PREFIX}/{VERSION_FOLDER}/site-packages"
 """Where pip installs, outside a virtual environment."""
 FORMER_SITE_PACKAGES: Final = "/tmp/.local/site-packages"  # noqa: S108 - the sandbox's own
-"""Where earlier versions installed. A session's files outlive its interpreter."""
+"""Where formats up to 8 have installed. A session's files outlive its interpreter."""
 
 _seen: Final[dict[str, int]] = {}
 """The modification times of the folders and `.pth` files that are in effect."""

@@ -1,9 +1,10 @@
 """Decides whether a large call uses raw parts and raw arrays (`base/values/raw_parts.py`), and encodes it.
 
-The first large call of a capability is encoded as for wetware 0.4, and a *probe* goes along with it. Later
-calls use parts if the probe has passed. The probe has two steps, since a leash of 0.4 can be anywhere on the
-way. Such a leash refuses the first step, an unknown interface, if it has rules, and counts nothing. If it
-only records, it refuses the second step, an empty call with the shape of parts.
+A saved interpreter of format 13 or earlier takes no parts. So the first large call of a capability is encoded
+without them, and a *probe* goes along with it. Later calls use parts if the probe has passed. The probe has
+two steps, since a leash of such a version can be anywhere on the way. It refuses the first step, an unknown
+interface, if it has rules, and counts nothing. If it only records, it refuses the second step, an empty call
+with the shape of parts.
 
 Invariants:
 
@@ -12,7 +13,7 @@ Invariants:
 3. A larger one is sent with parts at once, if that makes it fit. If those are refused, the old form follows,
    to which the receiver applies its own limit.
 
-Tests: `tests/spawn/test_raw_parts.py`, `tests/compat/test_mixed_parts.py`.
+Tests: `tests/spawn/test_raw_parts.py`.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ __all__ = ["call_with_fallback", "encode_if_it_fits", "probe"]
 
 _UNREAD_BY_LEASH: Final = "a leash cannot read the arguments"
 _REFUSALS: Final = ("its shape is unknown", "does not have its declared dimensions", "takes only plain data")
-"""What wetware 0.4 says about the shape of parts and about a raw array. Its errors have no codes."""
+"""What format 13 says about the shape of parts and about a raw array. Its errors have no codes."""
 
 
 def encode_if_it_fits(

@@ -137,7 +137,7 @@ class Descriptor:
         return cursor
 
     def duplicate(self) -> Descriptor:
-        """Return another descriptor for the same open file, for `os.dup` in early saved interpreters."""
+        """Return another descriptor for the same open file, for `/dev/fd`, and `dup` in format 4."""
         files = self.files
         if isinstance(files, FileTree) and files.get_open_file(self.number).node.kind == FILETYPE_FIFO:
             return self.add_reference()  # so that both have the same `blocking`

@@ -188,6 +188,7 @@ class SecretStore:
                     self._rotated.set()  # in case it is still sealed with an earlier key
                     return
         envelope = await self._encrypt(str(account), name, content)
+        await self._service.require_version(envelope.needs, f"the secret {name!r}")
         await records.put(name, envelope.content(), blobs=[envelope.blob])
         await self._delete_blob(str(account), old)
 
