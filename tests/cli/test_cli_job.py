@@ -12,6 +12,7 @@ from wetware.errors import LocalError
 
 pytestmark = PYTHON_GUESTS
 ROWS = {"7": {"id": "7", "name": "Zoë"}}
+PRICES = {"tea": {"name": "tea", "price, EUR": "3,50"}}
 
 
 @pytest.mark.parametrize(
@@ -25,8 +26,28 @@ ROWS = {"7": {"id": "7", "name": "Zoë"}}
         ("long.csv", b"id,text\n7," + b"x" * 200_000, {"7": {"id": "7", "text": "x" * 200_000}}),
         ("blank.csv", "  \nid;name\n \t\n7;Zoë\n ; ; \n".encode(), ROWS),
         ("blank.json", json.dumps([{}, {"name": " "}, ROWS["7"], None]).encode(), ROWS),
-        ("typed.csv", b"id, a\n7,x", {"7": {"id": "7", " a": "x", "a": "x"}}),
-        ("alike.csv", b"id,a, a\n7,x,y", {"7": {"id": "7", "a": "x", " a": "y"}}),
+        ("typed.csv", b"id, a\n7,x", {"7": {"id": "7", "a": "x"}}),
+        ("spaced.csv", b'id, a, b\n7, "x; y, z", w', {"7": {"id": "7", "a": "x; y, z", "b": "w"}}),
+        ("trailing.csv", "id;name;;\n7;Zoë;;".encode(), ROWS),
+        ("padded.csv", "\xa0id ; name\n7;Zoë".encode(), ROWS),
+        ("comma.tsv", b"name\tprice, EUR\ntea\t3,50", PRICES),
+        ("hint.csv", b"sep=;\nname;price, EUR\ntea;3,50", PRICES),
+        ("quoted.csv", b'name;"price, EUR"\ntea;3,50', PRICES),
+        (
+            "settled.csv",
+            b"name;price, EUR\ntea;3,50\npie;4",
+            PRICES | {"pie": {"name": "pie", "price, EUR": "4"}},
+        ),
+        ("broken.csv", b'"a\nb";c\n7;x,y,z', {"7": {"a\nb": "7", "c": "x,y,z"}}),
+        (
+            "tags.csv",
+            b"id,tags\n7,a;b\n8,c;d",
+            {"7": {"id": "7", "tags": "a;b"}, "8": {"id": "8", "tags": "c;d"}},
+        ),
+        ("column.csv", b"id\na;b\nc", {"a;b": {"id": "a;b"}, "c": {"id": "c"}}),
+        ("frame.csv", b",a\n0,x", {"0": {"": "0", "a": "x"}}),
+        ("header.csv", b"name;price, EUR\n", {}),
+        ("separators.csv", b";;\n", {}),
         ("empty.csv", b"", {}),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -44,6 +65,9 @@ def test_items_are_read_from_common_file_formats(name, content, items):
         (b"a\n\xe9", "save it as UTF-8"),
         (b'id,name\n1,a\n2,"open\n3,b\n', "line 3 .* not valid CSV"),
         (b"id,name,name\n1,a,b", "several columns called 'name'"),
+        (b"id,a, a\n7,x,y", "several columns called 'a'"),
+        (b"name;price, EUR\ntea;3,50\ncake;4,20", "has commas and semicolons: .* --delimiter"),
+        (b"name;price, EUR;note\ntea;3,50", "has commas and semicolons: .* --delimiter"),
         (b"id,,\n1,a,b", "unnamed columns"),
         (b"PK\x03\x04", "save it as CSV"),
     ],
@@ -51,6 +75,39 @@ def test_items_are_read_from_common_file_formats(name, content, items):
 def test_error_for_an_unusable_item_file_states_the_cause(content, problem):
     with pytest.raises(LocalError, match=problem):
         read_items(content, "a.csv", None, None)
+
+
+@pytest.mark.parametrize("delimiter", [",", ";", "\t"])
+@pytest.mark.parametrize(
+    "title", ["Prices", "Prices\n", "Prices|", "Prices|\n|", "Prices\nof March", '"A, B"']
+)
+def test_title_above_the_header_is_named_as_the_cause(title, delimiter):
+    content = f"{title}\nname|price\ntea|3\n".replace("|", delimiter).encode()
+    with pytest.raises(LocalError, match="title above the header"):
+        read_items(content, "a.csv", None, None)
+
+
+def test_tsv_file_with_another_delimiter_is_refused():
+    with pytest.raises(LocalError, match=r"has no tabs, .* --delimiter"):
+        read_items(b"id,name\n7,Ada", "a.tsv", None, None)
+
+
+def test_title_with_another_delimiter_is_not_taken_for_the_header():
+    with pytest.raises(LocalError, match="title above the header"):
+        read_items(b"Prices, March\nname;price\ntea;3,50", "a.csv", None, None)
+
+
+@pytest.mark.parametrize(("option", "character"), [(";", ";"), ("|", "|"), ("tab", "\t"), ("\\t", "\t")])
+@pytest.mark.parametrize("name", ["a.csv", "a.tsv", "stdin"])
+def test_delimiter_option_decides(name, option, character):
+    content = f"name{character}price, EUR\ntea{character}3,50".encode()
+    assert read_items(content, name, None, None, option) == PRICES
+
+
+@pytest.mark.parametrize(("form", "delimiter"), [(None, ""), (None, ";;"), (None, '"'), ("json", ";")])
+def test_unusable_delimiter_option_is_refused(form, delimiter):
+    with pytest.raises(LocalError, match="--delimiter"):
+        read_items(b"a;b\n1;2", "a.csv", form, None, delimiter)
 
 
 def test_rows_that_start_with_different_fields_need_a_key_option():

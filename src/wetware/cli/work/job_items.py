@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import json
-import re
-from collections import Counter
-from itertools import zip_longest
 from typing import Any, Final
 
 from wetware.base.text import decode_text
 from wetware.cli.render import note
+from wetware.cli.work.csv_rows import parse_csv
 from wetware.errors import LocalError
 
 __all__ = ["FORMATS", "read_items"]
@@ -20,7 +16,9 @@ FORMATS: Final = ("lines", "json", "jsonl", "csv")
 _SPREADSHEET_SIGNATURES: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 
 
-def read_items(content: bytes, name: str, form: str | None, key: str | None) -> dict[str, Any]:
+def read_items(
+    content: bytes, name: str, form: str | None, key: str | None, delimiter: str | None = None
+) -> dict[str, Any]:
     """Return the items in a file, by job key. Raises `LocalError`.
 
     Args:
@@ -28,12 +26,15 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
         name: its name, whose suffix gives the default format.
         form: one of `FORMATS`.
         key: the field that holds the job's key; by default the first one, which must be the same in all rows.
+        delimiter: the character between the fields of CSV, which then is the default format.
     """
     if content.startswith(_SPREADSHEET_SIGNATURES):
         raise LocalError(f"{name} is a spreadsheet or an archive: save it as CSV")
     # Some DOS programs end a file with Ctrl-Z.
     text, suffix = decode_text(content, name).removesuffix("\x1a"), name.rpartition(".")[2].lower()
-    form = form or {"ndjson": "jsonl", "tsv": "csv"}.get(suffix, suffix)
+    if delimiter is not None and form not in {None, "csv"}:
+        raise LocalError(f"--delimiter is for CSV, but --format is {form}: leave out one of them")
+    form = form or ("csv" if delimiter is not None else {"ndjson": "jsonl", "tsv": "csv"}.get(suffix, suffix))
     lines = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1) if line.strip()]
     rows: Any = [line for _, line in lines]
     if form == "json":
@@ -49,7 +50,8 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     elif form == "jsonl":
         rows = [_parse_json(line, f"line {number} of {name}") for number, line in lines]
     elif form == "csv" and lines:
-        rows = _parse_csv(text, name)
+        rows = parse_csv(text, name, delimiter, is_tsv=suffix == "tsv")
+        key = key and key.strip()  # like the names of the columns
     numbered = [(number, row) for number, row in enumerate(rows, 1) if not _is_blank_row(row)]
     if key and numbered and not any(isinstance(row, dict) for _, row in numbered):
         note(f"--key is not used, because the items of {name} have no fields: for a table, pass --format csv")
@@ -96,50 +98,8 @@ def _common_first_field(rows: list[tuple[int, object]], name: str) -> str:
     return expected
 
 
-def _trimmed_names(header: list[str]) -> dict[str, str]:
-    """Map the trimmed name of each column to its name as typed, unless that would be ambiguous."""
-    counts = Counter(column.strip() for column in header)
-    return {name: column for column in header if (name := column.strip()) and counts[name] == 1}
-
-
 def _parse_json(text: str, name: str) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
         raise LocalError(f"{name} is not valid JSON: {error}") from None
-
-
-def _parse_csv(text: str, name: str) -> list[dict[str, str]]:
-    first = next(line for line in text.split("\n") if line.strip())
-    if declared := re.fullmatch(r'"?sep=(.)"?', first, re.IGNORECASE):  # Excel's hint
-        delimiter, text = declared[1], text.replace(first, "", 1)
-    else:  # spreadsheets use semicolons in locales that have a decimal comma
-        delimiter = max(",;\t", key=first.count)
-    csv.field_size_limit(max(len(text), csv.field_size_limit()))
-    # Without `strict`, an unclosed quote would swallow all further rows.
-    reader = csv.reader(io.StringIO(text), delimiter=delimiter, strict=True)
-    header: list[str] = []
-    rows, line = [], 1
-    try:
-        for fields in reader:
-            filled = not all(map(_is_blank, fields))
-            if filled and not header:
-                header = fields
-                if repeated := [each for each in header if each and header.count(each) > 1]:
-                    raise LocalError(f"{name} has several columns called {repeated[0]!r}: rename them")
-            elif filled:
-                if len(fields) > len(header):
-                    raise LocalError(f"line {line} of {name} has more fields than the header")
-                if sum(bool(value) for column, value in zip(header, fields, strict=False) if not column) > 1:
-                    raise LocalError(
-                        f"line {line} of {name} has values in several unnamed columns: name them"
-                    )
-                row: dict[str, Any] = {}
-                for column, value in zip_longest(header, fields):
-                    row[column] = row.get(column) or value
-                rows.append(row)
-            line = reader.line_num + 1
-    except csv.Error as error:
-        raise LocalError(f"line {line} of {name} is not valid CSV: {error}; check its quotes") from None
-    trimmed = _trimmed_names(header)
-    return [row | {alias: row[column] for alias, column in trimmed.items()} for row in rows]
