@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 import pytest
 
-from wetware.base.text import strip_bom
+from wetware.base.text import to_utf8
 from wetware.cli import embedded
 from wetware.cli.app import run_command_line
 from wetware.cli.embedded import RunRequest, RunResult
@@ -211,7 +211,7 @@ def test_a_program_is_read_from_stdin():
 @pytest.mark.parametrize("source", [b"x = 1\n", b"#!/usr/bin/env python3\r\n", "print(1)".encode("utf-16")])
 def test_python_source_on_stdin_is_bundled(source):
     files = unbundle(read_program(Stdin(source)))
-    assert files == {"__main__.py": strip_bom(source)}
+    assert files == {"__main__.py": to_utf8(source)}
 
 
 @pytest.mark.parametrize("source", [b"(module)", b"#!/bin/sh\n", b"#include <stdio.h>\n", b"\x7fELF", b""])

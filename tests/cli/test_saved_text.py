@@ -7,9 +7,12 @@ import re
 import pytest
 
 from wetware.admin.command_error import CommandError
-from wetware.base.text import BomDecoder, NotTextError, decode_text, normalize_pem, numbered_lines, strip_bom
+from wetware.base.text import NotTextError, decode_text, normalize_pem, numbered_lines, to_utf8
+from wetware.cli import local_input
+from wetware.cli.cluster import pubsub
 from wetware.cli.options import read_environment_file
 from wetware.cli.policy_file import PolicyFile
+from wetware.cli.work.function import _read_source
 from wetware.cluster.keys.cluster_key import ClusterKey
 from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key, load_or_create_key
@@ -17,7 +20,7 @@ from wetware.cluster.keys.key_paths import load_ring
 from wetware.packages.declared import read_dependencies
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
-from wetware.wasm.python.bundle import MAIN_FILE_NAME, read_program_files
+from wetware.wasm.python.bundle import MAIN_FILE_NAME, BundleError, read_program_files
 
 SAVED = {
     "utf-8 with a mark": lambda text: codecs.BOM_UTF8 + text.encode(),
@@ -55,7 +58,7 @@ def test_undecodable_text_error_names_the_line():
         NotTextError, match=r"notes\.txt is not valid UTF-8: line 2 has the byte 0xfc; save it"
     ):
         decode_text("ok\nGrüße".encode("latin-1"), "notes.txt")
-    with pytest.raises(NotTextError, match="an unknown encoding: klingon"):
+    with pytest.raises(NotTextError, match="unknown encoding: klingon"):
         decode_text(b"# coding: klingon\n", "it", python=True)
 
 
@@ -68,19 +71,55 @@ def test_comments_and_blank_lines_are_skipped():
     assert numbered_lines("# a\n\n  one \n#b\ntwo") == [(3, "one"), (5, "two")]
 
 
+async def published_lines(monkeypatch, *chunks):
+    async def read_chunks():
+        for chunk in chunks:
+            yield chunk
+
+    monkeypatch.setattr(local_input, "read_chunks", read_chunks)
+    return [line async for line in pubsub._stdin_lines()]
+
+
 @pytest.mark.parametrize("name", sorted(SAVED.keys() - {"utf-16 without a mark"}))
 @pytest.mark.parametrize("size", [1, 3, 1000])
-def test_stream_is_decoded_in_chunks(name, size):
-    """Only a BOM can identify the encoding of a stream."""
-    content, stream = SAVED[name]("rain\nsnow\n"), BomDecoder()
-    pieces = [stream.feed(content[at : at + size]) for at in range(0, len(content), size)]
-    assert b"".join([*pieces, stream.feed(b"", final=True)]).replace(b"\r", b"") == b"rain\nsnow\n"
+async def test_stream_is_decoded_in_chunks(name, size, monkeypatch):
+    """Only a BOM can identify the encoding of a stream. Writers send it in one piece."""
+    content = SAVED[name]("rain\nsnö\nhail")
+    chunks = [content[:4], *(content[at : at + size] for at in range(4, len(content), size))]
+    assert await published_lines(monkeypatch, *chunks) == [b"rain", "snö".encode(), b"hail"]
 
 
-def test_stream_without_a_bom_is_unchanged():
-    stream = BomDecoder()
-    assert stream.feed(b"\x80\xff\r\n") == b"\x80\xff\r\n"
-    assert strip_bom(b"\0asm\1\0\0\0") == b"\0asm\1\0\0\0"
+@pytest.mark.parametrize("line", [b"\x80\xff", b"a\0b\0", b"\0\0\0a"])
+async def test_stream_without_a_bom_is_unchanged(line, monkeypatch):
+    assert await published_lines(monkeypatch, line + b"\r\n") == [line]
+    assert await published_lines(monkeypatch) == []
+
+
+@pytest.mark.parametrize(
+    "content", [b"\0asm\1\0\0\0", b"\x80\xff\r\n", b"PK\3\4\0\0", b"\0\0\0\x18ftyp", b""]
+)
+def test_binary_content_is_not_converted(content):
+    assert to_utf8(content) == content
+
+
+@saved
+def test_function_is_read_in_any_text_encoding(save, tmp_path):
+    (tmp_path / "greet.py").write_bytes(save("# coding: utf-8\n'Grüße'\n"))
+    assert _read_source(str(tmp_path / "greet.py")) == "# coding: utf-8\n'Grüße'\n"
+
+
+@pytest.mark.parametrize(
+    "source", [b"# Gr\xfc\n", b"a\nb\n\xfc", b"# coding: hex\n", b"# coding: ascii\n\xfc"]
+)
+def test_undecodable_python_source_is_refused_with_the_remedy(source):
+    with pytest.raises(NotTextError, match=r"^a\.py .*; save it as UTF-8"):
+        decode_text(source, "a.py", python=True)
+
+
+def test_requirements_cannot_declare_an_encoding(tmp_path):
+    (tmp_path / "requirements.txt").write_bytes("# coding: latin-1\n# Größe\nshapes\n".encode("latin-1"))
+    with pytest.raises(BundleError, match=r"requirements\.txt .* line 2 has the byte 0xf6; save it as UTF-8"):
+        read_dependencies(tmp_path)
 
 
 @saved

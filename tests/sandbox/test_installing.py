@@ -288,8 +288,16 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
         ("install leaf>1", 1, "cannot replace"),
         ("install leaf==1.0rc1", 1, "cannot replace"),
         ("install leaf==2;python_version<'3.9'or(os_name=='nt')", 0, "Ignoring leaf"),
-        ("install leaf==2;python_version>='3.9'and'o'in(os_name)", 1, "cannot replace"),
-        ("install leaf;unknown=='1'", 1, "cannot evaluate"),
+        ("install -r marked.txt", 1, "cannot replace"),
+        ("install leaf;unknown=='1'", 1, "invalid requirement"),
+        ("install leaf;os_name~='x'", 1, "cannot evaluate"),
+        ("install leaf>=one", 1, "invalid requirement 'leaf>=one'"),
+        ("install leaf===1.0", 0, "already satisfied"),
+        ("install leaf<1!0.1", 0, "already satisfied"),
+        ("install -r wide.txt", 0, "already satisfied: leaf"),
+        ("install -r latin.txt", 1, "latin.txt is not valid UTF-8: line 2"),
+        ("install git+https://example.test/leaf", 1, "not a URL"),
+        ("install .", 1, "not a URL"),
         ("install --upgrade pip sqlite3", 0, "standard library"),
         ("install -r good.txt", 0, "Ignoring other"),
         ("install -r loop.txt", 1, "nested too deeply"),
@@ -309,6 +317,9 @@ async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
 def test_command_lines(index, monkeypatch, line, code, text):
     (index / "good.txt").write_text("# needed\nleaf >= 1  # why\n\nother; os_name == 'nt'\n")
     (index / "loop.txt").write_text("-r loop.txt")
+    (index / "marked.txt").write_text("leaf==2; python_version >= '3.9' and 'o' in os_name")
+    (index / "wide.txt").write_bytes("# Größe\r\nleaf\r\n".encode("utf-16"))
+    (index / "latin.txt").write_bytes("leaf\n# Größe\n".encode("latin-1"))
     monkeypatch.chdir(index)
     with monkeypatch.context() as patch:
         patch.setattr(sys, "path", [*map(str, index.glob("leaf-*"))])
@@ -330,6 +341,23 @@ async def test_usual_spellings_install_the_package(node, fetched, line):
     async with node.interpreter(installable=["tree"], step_limits={"deadline": 600}) as python:
         result = await python.run(f"{line}\nimport tree\ntree.N")
         assert result.value == 7, result.stdout + result.stderr
+
+
+@pytest.mark.slow
+async def test_built_in_pip_leaves_the_name_packaging_to_the_program(node, fetched):
+    async with node.interpreter(installable=["tree"], step_limits={"deadline": 600}) as python:
+        result = await python.run(
+            f"{PIP}import importlib.util, sys\n"
+            "assert not [name for name in sys.modules if 'packaging' in name]\n"
+            "assert importlib.util.find_spec('packaging') is None\n"
+            "own = sys.modules['packaging'] = type(sys)('packaging')\n"
+            'wanted = \'tree>=0.1; python_version > "3.9"\\r\\nother; os_name == "nt"\'\n'
+            "open('wide.txt', 'w', encoding='utf-16').write(wanted)\n"
+            "print(pip(['install', '-r', 'wide.txt']))\n"
+            "assert sys.modules['packaging'] is own\n"
+            "import tree\ntree.N"
+        )
+        assert (result.value, "Ignoring other" in result.stdout) == (7, True), result.stdout + result.stderr
 
 
 @pytest.mark.slow

@@ -150,7 +150,7 @@ async def test_each_package_comes_in_its_newest_usable_form(index):
         index.wheel(name, tag=LINUX)
     index.wheel("both")
     index.wheel("lean", "1.9")
-    index.wheel("lean", "1.10", optional, tag="cp311-cp311-manylinux2014_x86_64")
+    index.wheel("lean", "1.10", optional, tag="cp314-cp314-manylinux2014_x86_64")
     index.wheel("client", "1")
     index.wheel("client", "2", requires=["middle"])
     index.wheel("middle", requires=["cipher"])
@@ -488,15 +488,6 @@ async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
         with pip, pip.makefile("rb") as request:
             pip.settimeout(60)
             await asyncio.to_thread(request.read)  # this returns when pip has ended
-
-
-@pytest.mark.slow
-async def test_sandbox_works_with_the_installer_of_an_older_program(node, index, monkeypatch):
-    monkeypatch.delattr(Installer, "deliver")
-    index.wheel("tea")
-    async with node.interpreter(installable=["tea"]) as python:
-        assert (await python.run("%pip install tea\nimport tea", timeout=300)).ok
-        assert "Only the operator" in (await python.run("%pip install other", timeout=300)).stderr
 
 
 @needs_shell

@@ -20,6 +20,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
+from wetware.base.system.atomic_files import write_atomically
+
 __all__ = ["SAMPLE_INTERVAL_SECONDS", "Observer"]
 
 SAMPLE_INTERVAL_SECONDS: Final = 0.05
@@ -85,9 +87,7 @@ class Observer:
     def _write(self) -> None:
         seen = [[thread, place, count] for (thread, place), count in self._seen.items()]
         content = {"threads": self._names, "seen": seen, "late": self._late, "turns": dict(self._turns)}
-        new = self._path.with_suffix(".new")
-        new.write_text(json.dumps(content), encoding="utf-8")
-        new.replace(self._path)
+        write_atomically(self._path, json.dumps(content).encode())
 
 
 def _callback_name(callback: Any) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Literal
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.base.system.atomic_files import write_atomically
 from wetware.base.system.private_paths import scratch_folder
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
@@ -318,16 +318,8 @@ def _compile_to_wasm(source: Source) -> bytes:
 
 
 def _write(path: Path, content: bytes) -> None:
-    """Write to a temporary file and rename it, so that a failure cannot damage an existing program."""
+    """Write the program atomically, so that a failure cannot damage an existing program."""
     try:
-        with tempfile.NamedTemporaryFile(dir=path.absolute().parent, prefix=".ww-", delete=False) as file:
-            try:
-                file.write(content)
-                file.close()
-                Path(file.name).chmod(0o644)
-                Path(file.name).replace(path)
-            except BaseException:
-                Path(file.name).unlink(missing_ok=True)
-                raise
+        write_atomically(path, content, mode=0o644)
     except OSError as problem:
         raise CommandError(f"cannot write {path}: {problem.strerror}") from None

@@ -181,7 +181,7 @@ def _inspect_source(path: Path) -> Inspection:
 
 def inspect_bytes(name: str, content: bytes) -> Inspection:
     """Inspect the content of a program file."""
-    from wetware.base.text import strip_bom
+    from wetware.base.text import to_utf8
     from wetware.wasm.binary.cid import Cid
     from wetware.wasm.binary.module import ModuleKind, kind_of, read_module
     from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
@@ -189,7 +189,7 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
 
     if is_bundle(content):
         return _inspect_bundle(name, content)
-    content = strip_bom(content)
+    content = to_utf8(content)
     kind = kind_of(content)
     binary = content
     try:

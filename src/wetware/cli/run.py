@@ -285,9 +285,9 @@ def read_program(stream: BinaryIO) -> bytes:
 
 def _bundle_if_python_source(content: bytes) -> bytes:
     """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
-    from wetware.base.text import strip_bom
+    from wetware.base.text import to_utf8
     from wetware.wasm.binary.file_types import SNIFF_BYTES, may_be_python
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, create_archive
 
-    source = strip_bom(content)
+    source = to_utf8(content)
     return create_archive({MAIN_FILE_NAME: source}) if may_be_python(source[:SNIFF_BYTES]) else content

@@ -74,13 +74,13 @@ def _script_source(program: Path | bytes) -> bytes | None:
     if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
         return None
     from wetware.base.system.host_paths import open_host_path
-    from wetware.base.text import strip_bom
+    from wetware.base.text import to_utf8
     from wetware.errors import LocalError
 
     if isinstance(program, Path):
         try:
             with open(program, "rb", opener=open_host_path) as file:
-                return strip_bom(file.read())
+                return to_utf8(file.read())
         except OSError, LocalError:  # loading the file reports the error
             return None
     from wetware.wasm.python.bundle import MAIN_FILE_NAME, is_bundle, unbundle

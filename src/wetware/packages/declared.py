@@ -101,7 +101,7 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
     ignored: tuple[str, ...] = ()
     try:
         if not path.is_dir():
-            requirements = script_requirements(_read_text(path))
+            requirements = script_requirements(_read_text(path, python=True))
         elif (source := path / _REQUIREMENTS_FILE).is_file():
             # pip reads the file itself: the lines are only checked here
             said = _read_requirement_lines(source, set())
@@ -130,8 +130,8 @@ def read_dependencies(path: Path) -> DeclaredDependencies:
     return DeclaredDependencies(source if requirements else None, folder, requirements, wheels, ignored)
 
 
-def _read_text(path: Path) -> str:
-    return decode_text(path.read_bytes(), "it", python=True)
+def _read_text(path: Path, *, python: bool = False) -> str:
+    return decode_text(path.read_bytes(), "it", python=python)
 
 
 def _read_requirement_lines(path: Path, seen: set[Path]) -> list[str]:

@@ -2,7 +2,7 @@
 
 pip can select files for another version and platform, but evaluates environment markers (`; sys_platform ==
 "win32"`) for the Python that runs it, which would give the wrong dependencies. So its marker environment is
-replaced. A pip version that stores this environment elsewhere falls back to its own Python.
+replaced.
 
 pip's `--only-binary` applies to index packages. But a package can name a dependency by URL, and pip would run
 code from that source archive to read its metadata. Such dependencies are rejected, and a pip that cannot be
@@ -83,10 +83,8 @@ def run() -> None:
         _prefer_pure_wheels()
     own = INDEX_ONLY_OPTION, PREFER_PURE_OPTION, LOCAL_PROJECTS_OPTION, BOUNDS_OPTION, CHOICES_OPTION
     sys.argv = [word for word in sys.argv if not word.startswith(own)]
-    with contextlib.suppress(ImportError):
-        markers: Any = importlib.import_module("pip._vendor.packaging.markers")
-        if hasattr(markers, "default_environment"):
-            markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
+    markers: Any = importlib.import_module("pip._vendor.packaging.markers")
+    markers.default_environment = GUEST_ENVIRONMENT_MARKERS.copy
     restrict_settings()
     _reject_source_archives(chooser, index_only=index_only)
     _accept_all_supported_encodings()
@@ -186,6 +184,4 @@ def _skip_index_for(names: set[str]) -> None:
 def _accept_all_supported_encodings() -> None:
     """Make pip read requirements files in every encoding that wetware supports."""
     files: Any = importlib.import_module("pip._internal.req.req_file")
-    for name in ("auto_decode", "_decode_req_file"):  # the names before and since pip 25
-        if hasattr(files, name):
-            setattr(files, name, lambda content, called="the file": decode_text(content, called, python=True))
+    files._decode_req_file = decode_text  # noqa: SLF001 - pip has no option for this

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Final
 from blake3 import blake3
 
 from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.system.atomic_files import write_atomically
 from wetware.base.system.locks import directory_lock
 from wetware.base.system.private_directory import cache_root, private_directory
 from wetware.base.system.private_paths import scratch_folder
@@ -252,8 +253,6 @@ def get_or_build_program(
 
 
 def _store(path: Path, program: bytes) -> None:
-    from wetware.wasm.python.interpreter_files import write_atomically
-
     try:
         write_atomically(path, program)
     except OSError as error:

@@ -8,7 +8,7 @@ import logging
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.text import strip_bom
+from wetware.base.text import to_utf8
 from wetware.errors import BrokenError, LimitError, LocalError, NotRunnableError
 
 if TYPE_CHECKING:
@@ -120,6 +120,6 @@ def _with_packages(path: Path) -> bytes | None:
             _log.warning("%s: %s", path.name, line)
         if needed.source or needed.wheels:
             return build(path, say=_log.debug, warn=_log.warning).content
-    elif path.suffix == ".py" and b"///" in (source := strip_bom(path.read_bytes())):
+    elif path.suffix == ".py" and b"///" in (source := to_utf8(path.read_bytes())):
         return script_with_packages(source, _log.debug)
     return None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import codecs
 import json
 import sys
 from dataclasses import dataclass
@@ -70,21 +71,32 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
 
 
 async def _stdin_lines() -> AsyncIterator[bytes]:
-    """Yield the lines of stdin without their line endings, decoding any common text encoding."""
-    from wetware.base.text import BomDecoder
-    from wetware.cli.local_input import read_chunks
-
-    stream, rest = BomDecoder(), b""
-    async for chunk in read_chunks():
-        *lines, rest = (rest + stream.feed(chunk)).split(b"\n")
+    """Yield the lines of stdin without their line endings."""
+    rest = b""
+    async for chunk in _stdin_chunks():
+        *lines, rest = (rest + chunk).split(b"\n")
         for line in lines:
             yield line.removesuffix(b"\r")
         if len(rest) > MAX_LINE_BYTES:
             raise click.UsageError(
                 f"a line of stdin exceeds the maximum message size ({MAX_LINE_BYTES} bytes)"
             )
-    if rest := rest + stream.feed(b"", final=True):
+    if rest:
         yield rest
+
+
+async def _stdin_chunks() -> AsyncIterator[bytes]:
+    """Yield stdin, as UTF-8 if it has a byte-order mark. Other input may be binary, and is unchanged."""
+    from wetware.cli.local_input import read_chunks
+
+    chunks = aiter(read_chunks())
+    first = await anext(chunks, b"")
+    encoding = json.detect_encoding(first)
+    is_wide = encoding in {"utf-16", "utf-32"}
+    decoder = codecs.getincrementaldecoder(encoding)("replace")
+    yield decoder.decode(first).encode() if is_wide else first.removeprefix(codecs.BOM_UTF8)
+    async for chunk in chunks:
+        yield decoder.decode(chunk).encode() if is_wide else chunk
 
 
 @click.command(

@@ -16,13 +16,13 @@ import asyncio
 import contextlib
 import datetime as dt
 import logging
-import os
 import shutil
 import tempfile
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
+from wetware.base.system.atomic_files import atomic_file
 from wetware.capnp.client import hook_of, release
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
@@ -86,25 +86,14 @@ async def take_backup(
         RemoteError: a blob that a key refers to is missing from all nodes, and `allow_missing` is false.
     """
     try:
-        with _atomic_write(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:
+        if path.exists() and not path.is_file():  # noqa: ASYNC240 - a rename would replace a device or a pipe
+            raise LocalError(f"cannot write {path}: it is not a regular file")
+        with atomic_file(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:
             return await _Download(BackupWriter(file), spool, report).run(
                 backups, allow_missing=allow_missing
             )
     except OSError as error:
         raise LocalError(f"cannot write {path}: {error.strerror or error}") from None
-
-
-@contextlib.contextmanager
-def _atomic_write(path: Path) -> Iterator[BinaryIO]:
-    if path.exists() and not path.is_file():  # the rename would replace a device or a pipe
-        raise LocalError(f"cannot write {path}: it is not a regular file")
-    descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            yield file
-        Path(draft).replace(path)
-    finally:
-        Path(draft).unlink(missing_ok=True)
 
 
 class _Download:

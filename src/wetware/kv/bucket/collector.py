@@ -20,11 +20,12 @@ import logging
 import time
 from collections import Counter
 from functools import cache
+from itertools import batched
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.kv.blob_references import BlobReferences
-from wetware.kv.bucket.catalog import batches
+from wetware.kv.bucket.catalog import KEYS_PER_BATCH
 from wetware.kv.bucket.records import COLLECTOR_KEY, EPOCH_PREFIX, HOME_KEY, PART_PREFIX
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.services.blobs.core.blob_cid import digest_of
@@ -123,7 +124,7 @@ class Collector:
 
     async def _mark(self, owners: Iterable[str]) -> dict[str, int]:
         marks: dict[str, int] = {}
-        for batch in batches(owners):
+        for batch in batched(owners, KEYS_PER_BATCH, strict=False):
             epochs = {EPOCH_PREFIX + owner: b"" for owner in batch}
             done = await self._catalog.commit(Transaction({}, epochs, space=Space.FINISH))
             marks |= dict.fromkeys(batch, done.revision)
@@ -198,7 +199,9 @@ class Collector:
 
     async def _remove(self, listing: Listing, owner: str, keys: Iterable[str], epoch: int) -> None:
         """Remove the records that are unchanged since before an epoch, from the store and from `listing`."""
-        for batch in batches(sorted(key for key in keys if listing.versions[key] < epoch)):
+        for batch in batched(
+            sorted(key for key in keys if listing.versions[key] < epoch), KEYS_PER_BATCH, strict=False
+        ):
             expected = {key: listing.versions[key] for key in batch}
             while expected:
                 # In the same transaction, or a crash would leave objects that no record lists.

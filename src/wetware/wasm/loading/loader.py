@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
 from wetware.base.system.host_paths import open_host_path
-from wetware.base.text import NotTextError, strip_bom
+from wetware.base.text import NotTextError, to_utf8
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.wasm.binary.cid import Cid
@@ -586,7 +586,7 @@ async def program_bytes(source: Source, compiler: Compiler | None = None) -> byt
         path = os.fspath(source)
         python = stat.S_ISDIR(_stat(path).st_mode) or path.endswith(".py")
         source = await asyncio.to_thread(_bundle_python_program if python else _read_program_file, path)
-    source = strip_bom(source)
+    source = to_utf8(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
             call = partial(assemble_text, source)

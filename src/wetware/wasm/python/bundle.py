@@ -27,7 +27,7 @@ from wetware.base.system.host_paths import (
     trace_links,
 )
 from wetware.base.system.private_paths import find_private
-from wetware.base.text import strip_bom
+from wetware.base.text import to_utf8
 from wetware.base.zip_archive import zip_archive
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.wasm.python.path_conflicts import check_paths_form_tree
@@ -142,7 +142,7 @@ def _open_in_folder(root: Path, path: str, flags: int) -> int:
 def _normalized_content(name: str, content: bytes) -> bytes:
     """Return a file's content for the archive, converting Python source saved as UTF-16 to UTF-8."""
     if name.endswith(".py") and content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return strip_bom(content)
+        return to_utf8(content)
     return content
 
 

@@ -13,12 +13,11 @@ from __future__ import annotations
 
 import json
 import os
-import tempfile
-from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.system.atomic_files import write_atomically
 from wetware.errors import BrokenError
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.binary.component import read_component
@@ -63,19 +62,6 @@ __all__ = [
 
 SUFFIXES: Final = (".wasm", ".image", ".json")
 """The suffixes of an interpreter's files."""
-
-
-def write_atomically(path: Path, content: bytes | bytearray) -> None:
-    """Write a file atomically, so that other processes never see it incomplete."""
-    # The file's own `with` would warn of an unclosed file, if a full disk makes closing it fail.
-    with closing(tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False)) as file:
-        try:
-            file.write(content)
-            file.flush()
-            Path(file.name).replace(path)
-        except BaseException:
-            Path(file.name).unlink()
-            raise
 
 
 def write_interpreter_files(

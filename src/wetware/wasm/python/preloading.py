@@ -28,6 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
+from wetware.base.system.atomic_files import write_atomically
 from wetware.base.system.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.base.system.private_paths import scratch_folder
 from wetware.errors import LimitError, LocalError
@@ -211,7 +212,6 @@ class PreloadedPrograms:
         self, program: PythonProgram, spawner: Spawner | None, path: Path
     ) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
-        from wetware.wasm.python.interpreter_files import write_atomically  # loads the linker
 
         def save(fiber: Guest) -> bool:
             idle_memory_of(fiber).write_to_path(path)

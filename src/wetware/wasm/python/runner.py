@@ -3,7 +3,8 @@
 Invariants:
 
 1. The runner depends only on its source files and the builder's release series. Their hash names its files in
-   the user's private cache, so a source change triggers a rebuild.
+   the user's private cache, so a source change triggers a rebuild. The hash leaves out the library
+   `packaging`, which the build copies: upgrading it must not invalidate the interpreter of a wheel.
 2. The builder, componentize-py, runs in a child process in its own directory. Building and compiling
    the component happen once, and take about half a minute on two cores.
 3. The runner's native code is found by the CIDs in its manifest (`interpreter_files.py`), either in the
@@ -28,6 +29,7 @@ from typing import TYPE_CHECKING, Final
 from blake3 import blake3
 
 from wetware.base.distribution.installing import install_command
+from wetware.base.system.atomic_files import write_atomically
 from wetware.base.system.locks import lock
 from wetware.base.system.private_directory import UnsafeDirectoryError, cache_root, private_directory
 from wetware.base.system.private_paths import scratch_folder
@@ -358,7 +360,7 @@ def read_compilation_units(file: OwnedFile) -> CompilationUnits:
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> CompilationUnits:
     """Build the guest interpreter from these sources and write its files, unless the files exist."""
-    from wetware.wasm.python.interpreter_files import write_atomically, write_interpreter_files
+    from wetware.wasm.python.interpreter_files import write_interpreter_files
 
     if read_interpreter_files(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
@@ -461,7 +463,7 @@ async def _build(files: Mapping[str, bytes]) -> tuple[bytes, bytes]:
             f"{_BUILDER_PACKAGE} {_BUILDER_VERSION_SERIES}, but that package is not installed: {command}"
         )
     with scratch_folder() as scratch:
-        await asyncio.to_thread(_write_files, Path(scratch), files)
+        await asyncio.to_thread(lambda: _write_files(Path(scratch), {**files, **_packaging_sources()}))
         output = Path(scratch, "runner.wasm")
         await _run_builder(Path(scratch), output)
         try:
@@ -470,6 +472,14 @@ async def _build(files: Mapping[str, bytes]) -> tuple[bytes, bytes]:
             )
         except OSError:
             raise BrokenError(f"{_BUILDER_PACKAGE} produced no output, and reported no error") from None
+
+
+def _packaging_sources() -> dict[str, bytes]:
+    """Return the modules of the library `packaging`, which replace `guest/own_packaging/`."""
+    from importlib import resources
+
+    modules = (each for each in resources.files("packaging").iterdir() if each.name.endswith(".py"))
+    return {f"source/wetware/guest/own_packaging/{each.name}": each.read_bytes() for each in modules}
 
 
 def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:

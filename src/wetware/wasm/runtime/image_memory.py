@@ -20,10 +20,10 @@ Invariants:
 from __future__ import annotations
 
 import contextlib
-import os
 from collections import deque
 from typing import TYPE_CHECKING, Final, Protocol, cast
 
+from wetware.base.system.atomic_files import atomic_file
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER, PAGE_BYTES
 from wetware.wasm.memory.memory_image import (
     MemoryImage,
@@ -205,13 +205,8 @@ class ImageMemory(Memory):
 
     def write_to_path(self, path: Path) -> None:
         """Atomically write the whole memory to a file. Raises `OSError`."""
-        scratch = path.with_suffix(f".{os.getpid()}")
-        try:
-            with scratch.open("wb") as file:
-                write_ranges(file.fileno(), [MemoryRange(0, self.size, self.mapping, 0)])
-            scratch.replace(path)
-        finally:
-            scratch.unlink(missing_ok=True)
+        with atomic_file(path) as file:
+            write_ranges(file.fileno(), [MemoryRange(0, self.size, self.mapping, 0)])
 
 
 def idle_memory_of(fiber: Guest) -> ImageMemory:
