@@ -1,7 +1,6 @@
 module ww
 
-// Go refuses to build a module that names an older version than a dependency, so this one cannot be raised.
-go 1.21
+go 1.27
 
 require capnproto.org/go/capnp/v3 v3.1.0-alpha.1
 

@@ -266,7 +266,7 @@ def test_go_package_without_main_is_rejected(ww, tmp_path):
         guests._go()
     except guests.ToolchainMissing as missing:
         pytest.skip(str(missing))
-    (tmp_path / "go.mod").write_text("module library\n\ngo 1.21\n")
+    (tmp_path / "go.mod").write_text("module library\n\ngo 1.27\n")
     (tmp_path / "library.go").write_text("package library\n")
     done = ww("build", cwd=tmp_path)
     assert done.returncode == 1

@@ -30,7 +30,7 @@ def compilers(tmp_path, monkeypatch):
             (library / "libstd-1.rlib").write_text("")
             rustc = (
                 f"target = sys.argv[-1]\nif target in {own!r}: print({str(library)!r})\n"
-                f"elif target == 'wasm32-wasi': sys.exit('no such target')\nelse: print('/not/installed')\n"
+                "else: print('/not/installed')\n"
             )
             for name, program in (("rustc", rustc), ("cargo", cargo)):
                 path = folder / name
@@ -50,9 +50,9 @@ def compilers(tmp_path, monkeypatch):
     ("targets", "taken"),
     [
         ([["wasm32-wasip1"]], (0, "wasm32-wasip1")),
-        ([["wasm32-wasi"]], (0, "wasm32-wasi")),
-        ([[], ["wasm32-wasi"]], (1, "wasm32-wasi")),
-        ([["wasm32-wasip1", "wasm32-wasi"], ["wasm32-wasi"]], (0, "wasm32-wasip1")),
+        ([["wasm32-wasi"]], None),
+        ([[], ["wasm32-wasip1"]], (1, "wasm32-wasip1")),
+        ([["wasm32-wasip1"], ["wasm32-wasip1"]], (0, "wasm32-wasip1")),
         ([[], []], None),
         ([], None),
     ],

@@ -4,7 +4,7 @@ Invariants:
 
 1. Nothing is downloaded. A missing compiler is reported, and its language is skipped.
 2. The C and Rust guests are small and ship in the package, so only native programs need a compiler.
-   `python -m wetware.bench.languages` rebuilds them from source (`zig`, `rustc` for `wasm32-wasi`).
+   `python -m wetware.bench.languages` rebuilds them from source (`zig`, `rustc` for `wasm32-wasip1`).
 3. Native code is portable across processors of its architecture, like WebAssembly: no `-march=native`.
 """
 
@@ -99,7 +99,7 @@ def _build_rust(folder: Path) -> Program:
     rustc = shutil.which("rustc")
     if rustc is None:
         return Program("Rust", None, guest, "", ["Rust, native: no rustc (https://rustup.rs)"])
-    options = ["--edition", "2021", "-C", "opt-level=3", "-C", "strip=symbols"]
+    options = ["--edition", "2024", "-C", "opt-level=3", "-C", "strip=symbols"]
     _run([rustc, *options, "-o", str(folder / "rust"), str(PROGRAMS / "kernels.rs")])
     return Program("Rust", [str(folder / "rust")], guest, _read_tool_version([rustc, "--version"]))
 
@@ -158,14 +158,11 @@ def guests_are_current() -> bool:
     return found == _source_hashes()
 
 
-def _compile_packaged_guests(rustc: str = "/usr/bin/rustc") -> None:
-    """Compile the packaged guest programs.
-
-    The default compiler is Debian's rustc, which supports the WebAssembly target.
-    """
+def _compile_packaged_guests(rustc: str = "rustc") -> None:
+    """Compile the packaged guest programs."""
     options = ["-target", "wasm32-wasi", "-O2", "-s", "-ffp-contract=off", "-lm"]
     _run([*find_zig(), "cc", *options, "-o", str(PROGRAMS / "c.wasm"), str(PROGRAMS / "kernels.c")])
-    options = ["--edition", "2021", "--target", "wasm32-wasi", f"--remap-path-prefix={PROGRAMS}=."]
+    options = ["--edition", "2024", "--target", "wasm32-wasip1", f"--remap-path-prefix={PROGRAMS}=."]
     options += [f"-C{flag}" for flag in ("opt-level=3", "strip=symbols", "panic=abort", "lto")]
     _run([rustc, *options, "-o", str(PROGRAMS / "rust.wasm"), str(PROGRAMS / "kernels.rs")])
     _SOURCE_HASHES_PATH.write_text(json.dumps(_source_hashes(), indent=2) + "\n", encoding="utf-8")
