@@ -31,14 +31,9 @@ BODY = json.dumps(
 )
 WW = "from wetware.cli.main import main; main()"
 UNCONFINED = """
-import asyncio, os, sys
+import asyncio
 from subprocess import PIPE
-from wetware.base.system.linux import pidfd_open
 from wetware.tokens.session import TokenSession
-
-if sys.version_info < (3, 12):  # the default of later versions, which needs no thread for each child
-    os.pidfd_open = pidfd_open  # a Python for an old C library lacks it
-    asyncio.set_child_watcher(asyncio.PidfdChildWatcher())
 
 async def run(self, source, *, stdin, **_):
     command = PYTHON, "-I", "-c", source

@@ -148,7 +148,7 @@ COLD CPy_AttributeError(const char *, const char *, const char *, const char *, 
 def _write_corrected_runtime(source: Path, folder: Path) -> None:
     """Copy the file of mypyc's runtime that passes an exception on to an awaited object, with a correction.
 
-    It calls `throw` with three arguments, which is deprecated since Python 3.12. So each cancellation would
+    It calls `throw` with three arguments, which is deprecated. So each cancellation would
     warn, and with `-W error` it would raise that warning instead of `CancelledError`.
     """
     text = (source / "misc_ops.c").read_text()

@@ -23,6 +23,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 ROOT = Path(__file__).parent.parent
 SOURCES = ROOT / "src"
+MIN_PYTHON = (3, 14)
 MACHINES = ("x86_64", "aarch64")
 WITHOUT_INTERPRETER = (
     "to install wetware without it, set WETWARE_INTERPRETER=0 (see docs/tutorials/installation.md)"
@@ -32,6 +33,11 @@ WITHOUT_INTERPRETER = (
 def has_tools() -> bool:
     """Return whether the build tools for both are available prebuilt for this platform."""
     return platform.libc_ver()[0] == "glibc" and platform.machine() in MACHINES
+
+
+def supports_this_python() -> bool:
+    """Return whether this Python can import wetware."""
+    return sys.version_info[:2] >= MIN_PYTHON
 
 
 def makes_interpreter() -> bool:
@@ -57,13 +63,15 @@ class CustomBuildHook(BuildHookInterface[Any]):
 
     def dependencies(self) -> list[str]:
         """Return the additional build requirements."""
-        if self.target_name != "wheel":
+        if self.target_name != "wheel" or not supports_this_python():
             return []
         project = self.build_config.builder.metadata.core
         extras = project.optional_dependencies
         needed: list[str] = []
         if makes_interpreter() and has_tools():
-            needed += [need for need in project.dependencies if need.startswith(("wasmtime", "blake3"))]
+            needed += [
+                need for need in project.dependencies if need.startswith(("wasmtime", "blake3", "packaging"))
+            ]
             needed += extras["python-guests"]
         if makes_compiled():
             needed += [need for need in extras["dev"] if need.startswith(("mypy", "setuptools"))]
@@ -73,6 +81,13 @@ class CustomBuildHook(BuildHookInterface[Any]):
         """Build the files and add them to the package, unless it is editable."""
         if version == "editable":
             return
+        if self.target_name == "wheel" and not supports_this_python():
+            if "PIP_BUILD_TRACKER" in os.environ:  # pip builds a wheel to read its metadata, then refuses it
+                return
+            raise SystemExit(
+                f"wetware requires Python {'.'.join(map(str, MIN_PYTHON))} or newer, but this is "
+                f"{platform.python_version()}: build it with a newer Python"
+            )
         self._scratch = tempfile.TemporaryDirectory()
         self._add_commit(Path(self._scratch.name), build_data["force_include"])
         if self.target_name != "wheel":

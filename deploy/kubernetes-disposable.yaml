@@ -66,7 +66,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: keys # copies this pod's keys, so that the node's container never sees those of other nodes
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -85,7 +85,7 @@ spec:
             - {name: nodes, mountPath: /nodes, readOnly: true}
       containers:
         - name: node
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           args:
             - start

@@ -32,7 +32,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: key # as for the nodes
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -48,7 +48,7 @@ spec:
             - {name: account, mountPath: /account, readOnly: true}
       containers:
         - name: gateway
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           args: ["gateway", "--peer=dns:wetware:7000", "--listen=*:49980", "--behind-proxy", "--domain=example.net", "--metrics=*:9100"]
           env:

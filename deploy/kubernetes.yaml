@@ -60,7 +60,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: key # copies the key: a secret's files belong to root, and a node only reads key files that it owns
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           command: ["sh", "-c", "ww cluster key import --replace < /key/cluster.key"]
           env:
@@ -70,7 +70,7 @@ spec:
             - {name: key, mountPath: /key, readOnly: true}
       containers:
         - name: node
-          image: localhost/wetware:0.5.0
+          image: localhost/wetware:0.6.0
           imagePullPolicy: IfNotPresent
           args: ["start", "--data=/data/node", "--policy=/policy/policy.toml", "--listen=*:7000", "--advertise=$(POD_IP)", "--peer=dns:wetware:7000", "--no-multicast", "--metrics=*:9100"]
           env:

@@ -6,7 +6,6 @@ import shutil
 import subprocess
 import sys
 import tomllib
-import warnings
 from importlib import metadata
 from pathlib import Path
 from types import SimpleNamespace
@@ -76,13 +75,13 @@ def test_extras_match_pyproject_and_the_installation_page():
 
 
 @pytest.mark.parametrize(
-    ("version", "state"), [("1.30.0", "missing"), ("2", "ok"), ("2.10.1rc1", "ok"), ("3.0.0", "missing")]
+    ("version", "state"), [("2", "missing"), ("2.5", "ok"), ("2.10.1rc1", "ok"), ("3.0.0", "missing")]
 )
 def test_doctor_checks_the_version_of_an_extra_and_stays_healthy(monkeypatch, version, state):
     monkeypatch.setattr(metadata, "version", lambda _: version)
     found = run_check("extra mcp")
     assert (found.state, Health([found]).exit_code) == (state, 0)
-    assert shlex.split(found.todo)[-1:] == (["mcp>=2,<3"] if state == "missing" else [])
+    assert shlex.split(found.todo)[-1:] == (["mcp>=2.4.1,<3"] if state == "missing" else [])
 
 
 def test_extra_that_was_built_for_an_earlier_version_is_found(tmp_path, monkeypatch):
@@ -124,6 +123,13 @@ def test_wheel_without_the_interpreter_is_built_only_on_request(monkeypatch, lib
             hook.finalize("standard", {}, "")
         return set(included.values())
 
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "version_info", (3, 13, 0))
+        patch.setenv("PIP_BUILD_TRACKER", "/tmp/tracker")
+        assert (hook.dependencies(), build()) == ([], set())  # so that pip gets to its own refusal
+        patch.delenv("PIP_BUILD_TRACKER")
+        with pytest.raises(SystemExit, match=r"requires Python 3\.14 or newer"):
+            build()
     with pytest.raises(SystemExit, match=f"(?s){cause}.*WETWARE_INTERPRETER=0"):
         build()
     monkeypatch.setenv("WETWARE_INTERPRETER", "0")
@@ -141,18 +147,17 @@ async def test_builder_is_limited_by_cpu_time_and_not_by_waiting(tmp_path, monke
     assert (tmp_path / "waited").exists()
 
 
-async def test_node_warns_if_the_gil_is_off(monkeypatch):
-    monkeypatch.setattr(sys, "_is_gil_enabled", lambda: False, raising=False)
-    with pytest.warns(RuntimeWarning, match="unsafe.*PYTHON_GIL=1"):
+async def test_node_refuses_a_free_threaded_python(monkeypatch):
+    monkeypatch.setattr(sys, "abiflags", "t")
+    with pytest.raises(LocalError, match=r"free-threaded build.*with a standard build"):
         async with wetware.Node():
             pass
 
 
-def test_doctor_fails_if_the_gil_is_off(monkeypatch):
-    monkeypatch.setattr(sys, "_is_gil_enabled", lambda: False, raising=False)
-    with warnings.catch_warnings(action="ignore"):
-        found = run_check("engine")
-    assert (found.state, "PYTHON_GIL=1" in found.todo) == ("wrong", True)
+def test_doctor_fails_on_a_free_threaded_python(monkeypatch):
+    monkeypatch.setattr(sys, "abiflags", "t")
+    found = run_check("engine")
+    assert (found.state, "standard build" in found.todo) == ("wrong", True)
 
 
 @pytest.mark.parametrize(

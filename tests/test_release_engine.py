@@ -79,7 +79,7 @@ def test_rehearsal_can_use_any_library_but_its_wheel_is_not_published(library, t
     entry = f'url = "{library.as_uri()}"\nsha256 = "{sha256_of(library)}"'
     release_engine.PINS.write_text("".join(f"[{each}]\n{entry}\n" for each in release_engine.MACHINES))
     release.main(["check", f"--folder={tmp_path}"])
-    path = tmp_path / f"wetware-{__version__}-cp311-cp311-linux_aarch64.whl"
+    path = tmp_path / f"wetware-{__version__}-cp315-cp315-linux_aarch64.whl"
     with zipfile.ZipFile(path, "w") as wheel:
         wheel.write(old, f"wetware/wasm/packaged_engine/{SERIES}.0.2-00.so")
     with pytest.raises(BuildError, match=f"{path.name} for aarch64 is wasmtime {SERIES}.0.1"):

@@ -128,7 +128,7 @@ def test_numbers_are_rounded_to_significant_digits():
 @pytest.mark.slow
 def test_html_report_is_self_contained():
     pytest.importorskip("matplotlib")
-    text = page({"python": "3.11", "load": 0.1, "processors": 2}, [section()])
+    text = page({"python": "3.14", "load": 0.1, "processors": 2}, [section()])
     assert text.count('src="data:image/svg+xml;base64,') == 2
     assert "A &lt;title&gt;" in text
     assert "Skipped: Go: no compiler" in text

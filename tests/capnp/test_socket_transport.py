@@ -136,7 +136,7 @@ async def test_buffered_writes_are_flushed_on_close_and_dropped_on_abort(met, en
     buffer = bytearray(content)
     transport.write(buffer)
     if isinstance(transport, SocketTransport):
-        # the caller may reuse it; asyncio's transports hold it from Python 3.12 on
+        # the caller may reuse it; asyncio's transports hold it
         buffer[:] = bytes(len(buffer))
     transport.write(b"the end")
     waited = transport.get_write_buffer_size()

@@ -101,7 +101,7 @@ def test_extra_of_another_release_is_ignored_and_replaced_from_a_folder(publish,
 
 @pytest.mark.parametrize(
     ("name", "remedy"),
-    [("science", "make.py data science"), ("mcp", "mcp>=2,<3"), ("data", "uninstall wetware-data-2")],
+    [("science", "make.py data science"), ("mcp", "mcp>=2.4.1,<3"), ("data", "uninstall wetware-data-2")],
 )
 def test_refusal_names_the_remedy(publish, capsys, tmp_path, name, remedy):
     publish()
@@ -126,4 +126,4 @@ def test_hints_name_the_command_only_in_a_release(publish):
 def test_hint_in_a_project_of_uv_survives_its_next_sync(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "prefix", str(tmp_path / ".venv"))
     (tmp_path / "uv.lock").touch()
-    assert extra_command("mcp") == "uv add 'mcp>=2,<3'"
+    assert extra_command("mcp") == "uv add 'mcp>=2.4.1,<3'"

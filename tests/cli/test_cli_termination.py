@@ -16,7 +16,7 @@ PRELUDE = """
     def interrupt(*_):
         signal.raise_signal({number})
 
-    def class_definition():  # Python 3.11 wraps the exception in a RuntimeError
+    def class_definition():  # Python adds a note to the exception
         type("Owner", (), dict(field=type("Field", (), dict(__set_name__=interrupt))()))
 
     def finalizer():  # Python discards the exception

@@ -1,7 +1,6 @@
 """How the crawler parses URLs, pages and robots.txt."""
 
 import random
-import sys
 from html.parser import HTMLParser
 from urllib.parse import urljoin
 
@@ -14,11 +13,6 @@ from pages import PARSED, Site
 from w3lib.url import canonicalize_url
 
 PAGE = "http://a.test/x/y.html"
-
-read_in_runs = pytest.mark.skipif(
-    sys.version_info < (3, 11, 5),
-    reason="possessive quantifiers are broken in this Python (gh-106052); guests have Python 3.14",
-)
 
 
 async def links(text, url=PAGE, kind="text/html; charset=utf-8"):
@@ -63,14 +57,12 @@ async def test_links_are_extracted_despite_a_wrong_charset():
 
 
 @pytest.mark.slow
-@read_in_runs
 async def test_links_of_every_site_page_are_extracted():
     site = Site(300, 12)
     for url in site.truth(5).successes:
         page = site.page(url)
         if page.kind.value != "picture":
-            # The guests' parser does not read this as ©, but those of older Pythons do.
-            text = html(page).replace("&copy=", "&amp;copy=")
+            text = html(page)
             assert set(await links(text, url)) == set(page.links) - {url}, url
 
 
@@ -94,7 +86,6 @@ BREAKS = (
 
 
 @pytest.mark.slow
-@read_in_runs
 def test_fast_link_scanner_matches_the_html_parser():
     choose = random.Random(1)
     site = Site(60, 4)

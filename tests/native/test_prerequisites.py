@@ -20,7 +20,7 @@ def workspace(monkeypatch, tmp_path):
     for name in ("WW_DEBIAN_MIRROR", "WW_BUILD_PYTHON"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr(download, "APT", tmp_path / "apt")
-    monkeypatch.setattr("sys.executable", str(program(tmp_path / "python", "echo 3.11")))
+    monkeypatch.setattr("sys.executable", str(program(tmp_path / "python", "echo 3.15")))
     for command in (packing, build_command):
         monkeypatch.setattr(command, "build", lambda recipe, *_: pytest.fail(f"{recipe.name} was started"))
     return Workspace.from_environment()

@@ -1,7 +1,6 @@
 """wetware works on a loop that starts tasks eagerly."""
 
 import asyncio
-import sys
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -9,10 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Node
 from wetware.testing import LocalCluster
 
-pytestmark = [
-    *PYTHON_GUESTS,
-    pytest.mark.skipif(sys.version_info < (3, 12), reason="eager tasks need Python 3.12"),
-]
+pytestmark = PYTHON_GUESTS
 
 
 def start_tasks_eagerly():

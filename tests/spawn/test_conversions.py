@@ -14,11 +14,10 @@ from fractions import Fraction
 from functools import partial, update_wrapper
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import Annotated, Any, Generic, NamedTuple, NewType, NotRequired, TypeVar
+from typing import Annotated, Any, Generic, NamedTuple, NewType, NotRequired, TypedDict, TypeVar
 from uuid import UUID
 
 import pytest
-from typing_extensions import TypedDict
 
 from wetware.agents.tool_signatures import ToolSignature
 from wetware.agents.tools import Tools

@@ -167,7 +167,6 @@ async def test_outermost_annotations_of_a_wrapped_function_are_checked(function)
         await client(function)("five")
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are lazy since Python 3.14")
 @pytest.mark.parametrize("wrap", [lambda tool: tool, passing_on, functools.partial])
 async def test_undefined_name_in_a_lazy_annotation_disables_no_check(wrap):
     class User(pydantic.BaseModel):

@@ -14,8 +14,8 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 INSTALL_DIR = ROOT / "build" / "aarch64"
 TOOLS = {"qemu-aarch64": "qemu-user", "mmdebstrap": "mmdebstrap"}
-DEBIAN = ("bookworm", "http://deb.debian.org/debian")  # its Python is 3.11
-PACKAGES = "python3,libsqlite3-0,libssl3,libgcc-s1,libstdc++6"
+DEBIAN = ("sid", "http://deb.debian.org/debian")  # no stable release has Python 3.14
+PACKAGES = "python3.14,libsqlite3-0,libssl3t64,libgcc-s1,libstdc++6"
 PLATFORMS = ("manylinux_2_28_aarch64", "manylinux_2_17_aarch64", "manylinux2014_aarch64")
 
 
@@ -43,11 +43,11 @@ def python():
         _install(INSTALL_DIR / "site")
     # With qemu's option -L, opening "/" would open the Debian tree, and no granted directory would be found.
     debian = INSTALL_DIR / "debian"
-    libraries = [f"{debian}/{each}/aarch64-linux-gnu" for each in ("lib", "usr/lib")]
+    libraries = f"{debian}/usr/lib/aarch64-linux-gnu"
     program.write_text(
         f'#!/bin/sh\nexport PYTHONPATH="{ROOT / "src"}:{INSTALL_DIR / "site"}"\n'
-        f'exec qemu-aarch64 "{libraries[0]}/ld-linux-aarch64.so.1" --library-path "{":".join(libraries)}" '
-        f'"{debian}/usr/bin/python3" "$@"\n'
+        f'exec qemu-aarch64 "{libraries}/ld-linux-aarch64.so.1" --library-path "{libraries}" '
+        f'"{debian}/usr/bin/python3.14" "$@"\n'
     )
     program.chmod(0o755)
     return program
@@ -67,7 +67,7 @@ def _install(target):
     subprocess.run(
         [
             *(sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"),
-            *("--target", str(target), "--only-binary=:all:", "--python-version=3.11", *platforms, *needs),
+            *("--target", str(target), "--only-binary=:all:", "--python-version=3.14", *platforms, *needs),
         ],
         check=True,
     )

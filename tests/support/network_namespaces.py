@@ -26,7 +26,9 @@ def ip(*words, check=True):
 
 
 def set_namespace(file):
-    if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0):  # `os.setns` needs Python 3.12
+    if ctypes.CDLL(None, use_errno=True).setns(
+        file.fileno(), 0
+    ):  # a Python for an old C library lacks `os.setns`
         raise OSError(ctypes.get_errno(), f"cannot enter the namespace {file.name}")
 
 

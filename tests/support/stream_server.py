@@ -25,8 +25,7 @@ async def stream_server(talk, **options):
     async def serve(reader, writer):
         with contextlib.suppress(ConnectionError, EOFError):
             await talk(reader, writer)
-        if not writer.is_closing():  # after a second close, a TLS transport cannot abort in Python 3.11.2
-            writer.close()
+        writer.close()
 
     server = await asyncio.start_server(connected, "127.0.0.1", 0, **options)
     try:

@@ -122,16 +122,16 @@ def _check_engine() -> Outcome:
 
     from wetware import Node
     from wetware.wasm.system.engine_library import current_library, inspect_library
-    from wetware.wasm.system.gil import GIL_PROBLEM, GIL_REMEDY, is_gil_off
+    from wetware.wasm.system.gil import GIL_PROBLEM, GIL_REMEDY, is_free_threaded
 
     async def run() -> int:
         async with Node() as node:
             return await (await node.spawn(_EMPTY_PROGRAM)).wait()
 
+    if is_free_threaded():
+        return "wrong", GIL_PROBLEM, GIL_REMEDY
     if code := asyncio.run(run()):
         return "wrong", f"an empty program exited with {code}", "reinstall wetware"
-    if is_gil_off():
-        return "wrong", GIL_PROBLEM, GIL_REMEDY
     # The Python package's version can differ from that of its library.
     library = inspect_library(Path(current_library().path))
     if current_library().sha256 not in {"", library.sha256}:

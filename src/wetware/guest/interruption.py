@@ -148,7 +148,7 @@ class Interruption:
 
     def _interrupt_on_return(self, code: CodeType) -> None:
         """Interrupt the function whose code object is `code`, once the call that it is making returns."""
-        monitoring: Any = sys.monitoring  # type: ignore[attr-defined, unused-ignore]  # guests have 3.14
+        monitoring: Any = sys.monitoring
         events = monitoring.events
 
         def on_return(code: CodeType, *_position: object) -> None:

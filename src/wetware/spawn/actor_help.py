@@ -27,7 +27,7 @@ def _bound(kind: type, name: str) -> object:
 
 
 def _signature(method: object) -> inspect.Signature | None:
-    with suppress(ValueError, NameError):  # since Python 3.14, this evaluates the type hints
+    with suppress(ValueError, NameError):  # this evaluates the type hints
         return inspect.signature(method) if callable(method) else None
     return None
 

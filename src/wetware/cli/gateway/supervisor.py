@@ -34,7 +34,6 @@ from wetware.cli.render import note
 from wetware.cli.start import DRAIN_TIMEOUT_SECONDS, handle_signals
 from wetware.gateway.endpoint import SHUTDOWN_SECONDS
 from wetware.gateway.handover import Channel, Dealer
-from wetware.wasm.system.gil import GIL_OPTIONS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Iterable
@@ -221,7 +220,7 @@ class Supervisor:
         plan = replace(self._plan, with_token=False) if slot.started.is_set() else self._plan
         words = map(str, (os.getpid(), slot.number, self._port, *descriptors))
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, *GIL_OPTIONS, "-P", "-m", "wetware.cli.gateway.process", *words),
+            *(sys.executable, "-P", "-m", "wetware.cli.gateway.process", *words),
             stdin=subprocess.PIPE,
             pass_fds=descriptors,
             # Until it has its handlers, Ctrl-C would end it with a traceback.

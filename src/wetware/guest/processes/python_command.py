@@ -123,7 +123,7 @@ def _apply_options(line: command_line.CommandLine) -> None:
     if "dev" in line.values.get("X", ()) or variables.get("PYTHONDEVMODE"):
         fields["dev_mode"] = True
     if fields:
-        vars(sys)["flags"] = sys.flags.__replace__(**fields)  # type: ignore[attr-defined, unused-ignore]  # guests have 3.14
+        vars(sys)["flags"] = sys.flags.__replace__(**fields)  # type: ignore[attr-defined, unused-ignore]  # missing from the stubs
         SourceFileLoader.source_to_code.__kwdefaults__ = {"_optimize": min(sys.flags.optimize, 2)}
     for name, equals, value in (each.partition("=") for each in line.values.get("X", ())):
         vars(sys)["_xoptions"][name] = value if equals else True

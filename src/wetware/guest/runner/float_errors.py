@@ -27,7 +27,7 @@ def warn_of_error_modes(module: ModuleType) -> None:
 
     def make_state_and_warn(**modes: object) -> object:
         if any(isinstance(each, str) and each in _CATCHING_MODES for each in modes.values()):
-            caller = sys._getframemodulename(2) or ""  # type: ignore[attr-defined, unused-ignore]  # noqa: SLF001 - public
+            caller = sys._getframemodulename(2) or ""  # noqa: SLF001 - public
             if caller.partition(".")[0] not in _OWN_PACKAGES:
                 vars(module)["_make_extobj"] = make_state
                 with contextlib.suppress(AttributeError, OSError, ValueError):  # stderr may be closed

@@ -152,7 +152,7 @@ class _Server:
 
     def _start_exchange_task(self, number: int, exchange: Exchange, work: Coroutine[Any, Any, None]) -> None:
         self._stream.exchanges[number] = exchange
-        task = asyncio.Task(work, loop=self._loop, eager_start=True)  # type: ignore[call-arg, unused-ignore]  # Python 3.12
+        task = asyncio.Task(work, loop=self._loop, eager_start=True)
         if not task.done():
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)

@@ -2,7 +2,7 @@
 
 CPython forces a thread to release the GIL only after it has held it for 5 ms without interruption. An event
 loop with many short iterations releases and reacquires it within microseconds, so a waiting thread always
-wakes too late. On CPython 3.11, a runner would starve for as long as the loop is busy.
+wakes too late. A runner could starve for as long as the loop is busy.
 
 Invariants:
 

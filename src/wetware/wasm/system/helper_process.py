@@ -32,7 +32,6 @@ import blake3
 
 import wetware
 from wetware.wasm.system import engine_library, helper_main
-from wetware.wasm.system.gil import GIL_OPTIONS
 from wetware.wasm.system.installation import check_installation_unchanged
 
 if TYPE_CHECKING:
@@ -79,7 +78,7 @@ def start_helper(
     settings = {helper_main.SETTINGS_VARIABLE: json.dumps(values)}
     return Helper(
         lambda: subprocess.Popen(  # noqa: S603 - this interpreter
-            [_python(), *GIL_OPTIONS, "-P", "-S", helper_main.__file__, function, *arguments],
+            [_python(), "-P", "-S", helper_main.__file__, function, *arguments],
             env={**inherited(_COMMON_VARIABLES), **(variables or {}), **settings},
             pass_fds=descriptors,
             cwd=cwd,
