@@ -150,7 +150,7 @@ async def test_each_package_comes_in_its_newest_usable_form(index):
         index.wheel(name, tag=LINUX)
     index.wheel("both")
     index.wheel("lean", "1.9")
-    index.wheel("lean", "1.10", optional, tag="cp311-cp311-manylinux2014_x86_64")
+    index.wheel("lean", "1.10", optional, tag="cp314-cp314-manylinux2014_x86_64")
     index.wheel("client", "1")
     index.wheel("client", "2", requires=["middle"])
     index.wheel("middle", requires=["cipher"])
