@@ -1,6 +1,8 @@
 """The decisions of make.py. Setup and running are exercised wherever it is used."""
 
+import ast
 import importlib.util
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -72,7 +74,7 @@ dev = ["pytest>=8", "ziglang>=0.14", "zig-not-this==1"]
 def test_demo_setup_installs_only_the_project_and_the_compilers(make):
     assert make.requirements(PYPROJECT, "demo") == (["--editable", "."], ["--no-compile", "ziglang>=0.14"])
     assert make.requirements(PYPROJECT, "dev") == (
-        ["--editable", ".", "pip>=25"],
+        ["--editable", "."],
         ["--no-compile", "pytest>=8", "ziglang>=0.14", "zig-not-this==1"],
     )
 
@@ -242,10 +244,91 @@ def test_unknown_suite_or_benchmark_is_refused(make):
 
 
 def test_make_script_is_valid_syntax_in_python_3_7(make):
-    """An old Python must get far enough to report that it is too old."""
-    import ast
-
+    """An old Python must get far enough to start a newer one."""
     ast.parse((ROOT / "make.py").read_text(), feature_version=(3, 7))
+
+
+OLD = "sys.version_info = (3, 13, 1); sys.version = '3.13.1 (main)'"
+FREE_THREADED = "sysconfig.get_config_vars()['Py_GIL_DISABLED'] = 1"
+
+
+def put_program(path, script):
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+
+
+def put_python(path, disguise=""):
+    """Install a Python that runs `disguise` first, and has `path` as its executable."""
+    program = f"""if True:
+        import argparse, pathlib, runpy, shutil, subprocess, sys, sysconfig, tarfile
+        sys.executable = {str(path)!r}
+        {disguise}
+        del sys.argv[0]
+        exec(sys.argv[1]) if sys.argv[0] == "-c" else runpy.run_path(sys.argv[0], run_name="__main__")
+    """
+    put_program(path, f'exec {shlex.join([sys.executable, "-S", "-I", "-c", program])} "$@"')
+
+
+def start_make(folder, disguise):
+    """Run `make.py gateway --help` on a disguised Python, with `first` and `second` on the PATH."""
+    put_python(folder / "first" / "python3", disguise)
+    return subprocess.run(
+        [folder / "first" / "python3", ROOT / "make.py", "gateway", "--help"],
+        env={"PATH": f"{folder / 'missing'}:{folder / 'first'}:{folder / 'second'}"},
+        capture_output=True,
+        text=True,
+        timeout=280,
+        check=False,
+    )
+
+
+def test_lowest_supported_python_is_the_one_for_development(make):
+    assert (ROOT / ".python-version").read_text().strip() == ".".join(map(str, make.MIN_PYTHON))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("disguise", [OLD, FREE_THREADED], ids=["old", "free-threaded"])
+@pytest.mark.parametrize(
+    "names",
+    [
+        ["second/python3.14", "first/python3.15"],
+        ["second/python3.99", "second/python3.100", "second/python3"],
+        ["second/python3"],
+    ],
+    ids=lambda names: names[0],
+)
+def test_unsupported_python_starts_the_lowest_supported_one_that_works(tmp_path, disguise, names):
+    put_program(tmp_path / "first" / "python3.14", "echo 'pyenv: command not found' >&2; exit 127")
+    put_python(tmp_path / "first" / "python3.16", OLD)
+    put_python(tmp_path / "first" / "python3.17", FREE_THREADED)
+    (tmp_path / "first" / "python3.18").symlink_to("removed")
+    for name in names:
+        put_python(tmp_path / name)
+    done = start_make(tmp_path, disguise)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.startswith(f"==> continuing with {tmp_path / names[0]}\nusage: make.py gateway")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("disguise", "problem"),
+    [(OLD, "3.14 or newer, but this is 3.13.1 at "), (FREE_THREADED, "this is the free-threaded Python 3.")],
+    ids=["old", "free-threaded"],
+)
+def test_unsupported_python_without_an_alternative_says_how_to_install_one(tmp_path, disguise, problem):
+    done = start_make(tmp_path, disguise)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert problem in done.stderr
+    assert "`uv python install 3.14`" in done.stderr
+
+
+@pytest.mark.slow
+def test_shim_that_leads_back_to_an_old_python_causes_no_loop(tmp_path):
+    put_program(tmp_path / "second" / "python3.14", f"echo {tmp_path / 'first' / 'python3'}")
+    done = start_make(tmp_path, OLD)
+    assert (done.returncode, done.stdout.count("continuing")) == (1, 1)
+    assert "this is 3.13.1" in done.stderr
 
 
 def test_make_script_imports_only_the_standard_library(make):
