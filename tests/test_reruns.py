@@ -3,7 +3,6 @@
 import asyncio
 import re
 import subprocess
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -34,12 +33,13 @@ def act(name, script):
         return cycle
 """
 PARALLEL = ("-p", "xdist", "-n", "1")
+MARKS = {"guarded": '@pytest.mark.guarantee("files")\n', "searching": "@pytest.mark.search\n"}
 
 
 def scripted(**scripts):
     """Return a file whose tests do the next word of their script in each run, and then pass."""
     return PRELUDE + "".join(
-        f"def test_{name}(): act({name!r}, {each!r})\n" for name, each in scripts.items()
+        f"{MARKS.get(name, '')}def test_{name}(): act({name!r}, {each!r})\n" for name, each in scripts.items()
     )
 
 
@@ -69,7 +69,7 @@ def test_flaky_case_runs_alone_and_is_reported_with_its_first_traceback(tmp_path
         ("it", "fail fail fail"),
         ("it", "fail skip pass skip"),
         ("it", "fail crash"),
-        ("guarantee", "timeout fail"),
+        ("guarded", "timeout fail"),
     ],
 )
 def test_case_that_does_not_pass_twice_fails_the_run(tmp_path, name, script):
@@ -93,8 +93,8 @@ def test_five_failures_run_again_and_flaky_ones_do_not_excuse_another(tmp_path):
     ("other_file", "options", "reason"),
     [
         pytest.param(scripted(**dict.fromkeys("abcde", "fail")), (), "more than 5", id="six"),
-        pytest.param(scripted(guarantee="fail"), PARALLEL, "AUDITING.md names", id="guarantee"),
-        pytest.param(scripted(fuzzer="fail"), (), "found a violation", id="violation"),
+        pytest.param(scripted(guarded="fail"), PARALLEL, "of a guarantee's test", id="guarantee"),
+        pytest.param(scripted(searching="fail"), (), "found a violation", id="violation"),
         pytest.param(scripted(a="crash"), PARALLEL, "a worker has crashed", id="crash"),
         pytest.param("import missing", PARALLEL, "collecting the tests", id="collection"),
         pytest.param(scripted(a="pass"), ["-x"], "stopped early", id="stopped"),
@@ -137,7 +137,7 @@ def during(first, second):
 
 
 @pytest.mark.parametrize(
-    ("name", "phase", "error", "kind"),
+    ("mark", "phase", "error", "kind"),
     [
         ("guarantee", "call", pytest.fail.Exception("DID NOT RAISE"), FailureKind.GUARANTEE),
         ("guarantee", "call", ExceptionGroup("", [OSError(), AssertionError()]), FailureKind.GUARANTEE),
@@ -145,28 +145,19 @@ def during(first, second):
         ("guarantee", "teardown", AssertionError(), FailureKind.GUARANTEE),
         ("guarantee", "call", pytest.fail.Exception("Timeout (>300.0s)"), FailureKind.ORDINARY),
         ("guarantee", "call", pytest.PytestUnraisableExceptionWarning(), FailureKind.LEAK),
-        ("guarantee_of_nothing", "call", AssertionError(), FailureKind.ORDINARY),
-        ("seeded", "call", KeyError(), FailureKind.VIOLATION),
-        ("simulation", "call", AssertionError(), FailureKind.VIOLATION),
-        ("simulation", "call", subprocess.TimeoutExpired("ww", 1), FailureKind.ORDINARY),
-        ("simulation", "setup", OSError(), FailureKind.ORDINARY),
-        ("simulation", "call", pytest.PytestUnhandledThreadExceptionWarning(), FailureKind.VIOLATION),
-        ("simulation", "call", ResourceWarning(), FailureKind.LEAK),
-        ("it", "call", timeout_in_virtual_time(), FailureKind.VIOLATION),
-        ("it", "teardown", AssertionError(), FailureKind.LEAK),
+        ("slow", "call", AssertionError(), FailureKind.ORDINARY),
+        ("seeds", "call", KeyError(), FailureKind.VIOLATION),
+        ("search", "call", AssertionError(), FailureKind.VIOLATION),
+        ("search", "call", subprocess.TimeoutExpired("ww", 1), FailureKind.ORDINARY),
+        ("search", "setup", OSError(), FailureKind.ORDINARY),
+        ("search", "call", pytest.PytestUnhandledThreadExceptionWarning(), FailureKind.VIOLATION),
+        ("search", "call", ResourceWarning(), FailureKind.LEAK),
+        (None, "call", timeout_in_virtual_time(), FailureKind.VIOLATION),
+        (None, "teardown", AssertionError(), FailureKind.LEAK),
     ],
 )
-def test_kind_of_a_failure_depends_on_its_test_and_all_its_exceptions(tmp_path, name, phase, error, kind):
-    write_project(tmp_path, {})
-    item = SimpleNamespace(
-        config=SimpleNamespace(rootpath=tmp_path),
-        originalname=f"test_{name}",
-        nodeid=f"test_a.py::test_{name}[random]",
-        path=Path("test_a.py"),
-        fixturenames=[],
-        function=None,
-        get_closest_marker=lambda _: name == "seeded",
-    )
+def test_kind_of_a_failure_depends_on_its_marks_and_all_its_exceptions(mark, phase, error, kind):
+    item = SimpleNamespace(fixturenames=[], function=None, get_closest_marker=lambda name: name == mark)
     assert kind_of_failure(item, phase, error) is kind
 
 

@@ -12,11 +12,14 @@ MARKED_TESTS = """
 from pytest import fixture, mark, param
 
 def test_new(): ...
+
+@mark.guarantee("files")
 def test_guarantee(): ...
 
 @mark.seeds(range(10, 40), quick=2)
 def test_seeded(seed): ...
 
+@mark.guarantee("files", "regions")
 @mark.slow
 def test_slow(): ...
 
@@ -33,6 +36,18 @@ def node(): ...
 
 @mark.parametrize("word", ["a", "b"])
 def test_both(node, word): ...
+"""
+PAGE = """
+- **Files.** They are confined.
+  Key: `files`.
+{more}
+## Memory safety
+
+### Invariants
+
+| invariant | key |
+| --- | --- |
+| Regions are checked. | `regions` |
 """
 
 
@@ -52,6 +67,8 @@ def selected(root: Path, options: str) -> list[str]:
         ("--quick", "new guarantee seeded[10] seeded[11] both[shared-a] both[shared-b]"),
         ("--integration", "slow batch[100-3] batch[100-5] both[process-a] both[process-b]"),
         ("--slow -m nightly", "nightly batch[100-50]"),
+        ("--slow --guarantee=files", "guarantee slow"),
+        ("--slow --guarantee=regions", "slow"),
         ("tests --quick -k both", "both[shared-a] both[shared-b]"),
     ],
 )
@@ -124,25 +141,34 @@ def test_check_lists_the_functions_that_belong_to_no_suite(tmp_path):
         "test_ok.py": MARKED_TESTS,
     }
     write_project(tmp_path, files)
+    (tmp_path / "AUDITING.md").write_text(PAGE.format(more=""))
     done = run_pytest(tmp_path, "--collect-only", "--slow", "--check-suites=tests/test_ok.py")
     assert done.returncode == pytest.ExitCode.USAGE_ERROR
     lost = "in_a_file twice in_a_class skipped without_cases outside_the_slow_suites"
     assert re.findall(r"::test_(\w+):", done.stderr) == lost.split()
 
 
+LINKS = "- **Links.** Key: `links`.\n"
+
+
 @pytest.mark.parametrize(
-    ("named", "files", "problem"),
+    ("more", "marks", "problem"),
     [
-        ("test_both", {}, None),
-        ("test_new, test_batch", {}, "test_batch[100-50]: AUDITING.md names it, but it is nightly"),
-        ("test_slow", {}, "this guarantee names no quick test"),
-        ("test_new, test_b.py", {"test_b.py": "nightly"}, "test_b.py: AUDITING.md names it, but all"),
-        ("test_new", {"kv/test_b.py": "slow"}, "kv/: this folder has no quick test"),
+        (LINKS, "mark.guarantee('links')", None),
+        (LINKS, "", "guarantee 'links' has no test"),
+        (LINKS, "mark.guarantee('links'), mark.slow", "guarantee 'links' has no quick test"),
+        ("", "mark.guarantee('files', 'links')", "test_it: unknown guarantee 'links'"),
+        ("", "mark.guarantee(key='files')", "test_it: its `guarantee` mark has no key"),
+        ("", "mark.guarantee('files'), mark.nightly", "'files', but it is nightly"),
+        ("- **Links.**\n", "", '"**Links.**": this guarantee has no key'),
+        ("- **Links.** Key: `files`.\n", "", "also has the key 'files'"),
+        ("", "mark.slow", "kv/: this folder has no quick test"),
     ],
 )
-def test_check_requires_the_guarantees_and_packages_in_the_regular_suites(tmp_path, named, files, problem):
-    files = {name: f"import pytest\n@pytest.mark.{mark}\ndef test_it(): ..." for name, mark in files.items()}
-    write_project(tmp_path, {"test_a.py": MARKED_TESTS, **files}, guarantee=named)
+def test_check_requires_the_guarantees_and_packages_in_the_regular_suites(tmp_path, more, marks, problem):
+    other = f"from pytest import mark\npytestmark = [{marks}]\ndef test_it(): ..."
+    write_project(tmp_path, {"test_a.py": MARKED_TESTS, "kv/test_b.py": other})
+    (tmp_path / "AUDITING.md").write_text(PAGE.format(more=more))
     done = run_pytest(tmp_path, "--collect-only", "--slow", "--check-suites=tests")
     assert done.returncode == (pytest.ExitCode.USAGE_ERROR if problem else 0)
     assert (problem or "") in done.stderr

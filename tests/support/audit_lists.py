@@ -1,4 +1,4 @@
-"""Read the lists and tables of AUDITING.md, wherever its lines are wrapped."""
+"""Read the keys and tables of AUDITING.md, wherever its lines are wrapped."""
 
 import re
 from pathlib import Path
@@ -6,29 +6,23 @@ from pathlib import Path
 PAGE = Path(__file__).parents[2] / "AUDITING.md"
 
 
-def named_tests(text):
-    """Return the names of the test functions and test files in a text."""
-    return set(re.findall(r"\btest_\w+(?:\.py)?", text))
-
-
-def is_named(item, names):
-    """Return whether a case's function or file is among `names`."""
-    return item.originalname in names or item.path.name in names
-
-
-def guarantees(page=PAGE):
-    """Return each guarantee as one line, without emphasis and link targets."""
+def guarantees(page: Path = PAGE) -> list[tuple[str | None, str]]:
+    """Return the key of each guarantee, or None if it has none, and its text as one line."""
     text, heading, _ = page.read_text(encoding="utf-8").partition("\n## Memory safety\n")
-    items = re.findall(r"(?m)^- (.*(?:\n+  .*)*)", text)
+    items = [" ".join(item.split()) for item in re.findall(r"(?m)^- (.*(?:\n+  .*)*)", text)]
     assert heading
     assert items
-    lines = (" ".join(item.replace("**", "").split()) for item in items)
-    return [re.sub(r"\[(.+?)\]\(.+?\)", r"\1", line) for line in lines]
+    return [(found[1] if (found := re.search(r" Key: `(\S+)`\.$", item)) else None, item) for item in items]
 
 
-def table(heading):
+def invariants(page: Path = PAGE) -> list[tuple[str | None, str]]:
+    """Return the key of each invariant of memory safety, or None if it has none, and its text."""
+    return [(key.strip("`") or None, text) for text, key in table("Invariants", page)]
+
+
+def table(heading: str, page: Path = PAGE) -> list[list[str]]:
     """Return the cells of each row of the table under a heading."""
-    section = PAGE.read_text(encoding="utf-8").partition(f"### {heading}\n")[2]
+    section = page.read_text(encoding="utf-8").partition(f"### {heading}\n")[2]
     rows = re.findall(r"(?m)^\|(.*)\|$", section.partition("\n#")[0])[2:]
     assert rows
     return [[cell.strip() for cell in row.split("|")] for row in rows]

@@ -1,18 +1,11 @@
 """Decides whether a failure may be tried again (`reruns.py`)."""
 
 import enum
-import re
 import subprocess
 import traceback
 from collections.abc import Iterator
 
-import audit_lists
 import pytest
-
-SEARCH_WORDS = re.compile(
-    r"simulat|fuzz|model|random|histor|mutat|corrupt|lineariz|acknowledged|no_\w+_is_lost", re.IGNORECASE
-)
-"""In the path or name of a test, these show that it searches for violations."""
 
 _LEAKS = (
     ResourceWarning,
@@ -26,7 +19,7 @@ class FailureKind(enum.StrEnum):
 
     ORDINARY = "a failure"
     LEAK = "a leak"
-    GUARANTEE = "an assertion of a test that AUDITING.md names has failed"
+    GUARANTEE = "an assertion of a guarantee's test has failed"
     VIOLATION = "a simulation, a fuzzer or a model has found a violation"
     CRASH = "a worker has crashed"
     COLLECTION = "collecting the tests has failed"
@@ -40,7 +33,7 @@ class FailureKind(enum.StrEnum):
 def kind_of_failure(item: pytest.Function, phase: str, error: BaseException) -> FailureKind:
     """Classify the exception that a case has raised in its setup, call or teardown."""
     has_assertion = any(map(_is_assertion, _with_causes(error, set())))
-    if has_assertion and _holds_a_guarantee(item):
+    if has_assertion and item.get_closest_marker("guarantee"):
         return FailureKind.GUARANTEE
     # A search can also find a crash, so an exception of any type counts.
     has_finding = not all(_is_unclosed_resource(each) or _is_timeout(each) for each in _leaves(error))
@@ -54,17 +47,12 @@ def kind_of_failure(item: pytest.Function, phase: str, error: BaseException) -> 
     return FailureKind.ORDINARY
 
 
-def _holds_a_guarantee(item: pytest.Function) -> bool:
-    text = (item.config.rootpath / audit_lists.PAGE.name).read_text(encoding="utf-8")
-    return audit_lists.is_named(item, audit_lists.named_tests(text))
-
-
 def _is_search(item: pytest.Function) -> bool:
     return bool(
-        item.get_closest_marker("seeds")
+        item.get_closest_marker("search")
+        or item.get_closest_marker("seeds")
         or "seed" in item.fixturenames
         or getattr(item.function, "is_hypothesis_test", False)
-        or SEARCH_WORDS.search(item.nodeid.partition("[")[0])
     )
 
 

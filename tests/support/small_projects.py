@@ -15,13 +15,14 @@ markers =
     slow
     nightly
     seeds
+    guarantee
+    search
 """
 
 
-def write_project(root, files, guarantee="test_guarantee"):
-    """Write files below `tests/`, and an AUDITING.md that names these tests."""
+def write_project(root, files):
+    """Write files below `tests/`, and the settings for pytest."""
     (root / "pytest.ini").write_text(SETTINGS)
-    (root / "AUDITING.md").write_text(f"- **Memory.** Tests: {guarantee}.\n\n## Memory safety\n")
     for name, text in files.items():
         path = root / "tests" / name
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -21,6 +21,11 @@ class Suite(enum.Enum):
     INTEGRATION = enum.auto()
     NIGHTLY = enum.auto()
 
+    @property
+    def is_nightly(self) -> bool:
+        """Whether a change is accepted without this suite."""
+        return self not in {Suite.QUICK, Suite.INTEGRATION}
+
 
 def suite_of(item: pytest.Item) -> Suite:
     """Return the suite that a case's marks select."""
@@ -29,11 +34,17 @@ def suite_of(item: pytest.Item) -> Suite:
     return Suite.INTEGRATION if item.get_closest_marker("slow") else Suite.QUICK
 
 
+def guarantees_of(item: pytest.Item) -> set[str]:
+    """Return the keys in a case's `guarantee` marks."""
+    return {key for mark in item.iter_markers("guarantee") for key in mark.args}
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("suites").addoption
     add("--quick", action="store_true", help="run only the unmarked tests")
     add("--integration", action="store_true", help="run only the tests marked slow, but not nightly")
     add("--slow", action="store_true", help="also run the tests marked slow or nightly")
+    add("--guarantee", metavar="KEY", help="run only the tests of this guarantee of AUDITING.md")
     add("--seeds", type=int, metavar="N", help="run each test marked `seeds` with N seeds")
     add("--seed", type=int, metavar="SEED", help="run each test marked `seeds` with this seed")
     add(
@@ -104,7 +115,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         suite = suite_of(item)
         if suite is Suite.NIGHTLY:
             item.add_marker(pytest.mark.slow)
-        if option.seed_round and not item.get_closest_marker("seeds"):
+        lacks_seeds = option.seed_round and not item.get_closest_marker("seeds")
+        if lacks_seeds or (option.guarantee and option.guarantee not in guarantees_of(item)):
             deselected.append(item)
         elif suite in wanted:
             selected.append(item)

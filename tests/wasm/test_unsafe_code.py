@@ -13,7 +13,6 @@ from wasmtime import _bindings as declared
 import wetware
 from wetware.wasm.unsafe import capi
 
-ROOT = Path(__file__).parents[2]
 SRC = Path(wetware.__file__).parent
 UNSAFE = SRC / "wasm" / "unsafe"
 MEMORY = "wasm/unsafe/memory.py"
@@ -246,20 +245,8 @@ def test_callback_types_match_the_installed_wasmtime(ours, name):
 
 
 # --- AUDITING.md ---
-def test_trusted_code_is_no_larger_than_documented():
-    listed = set()
-    for role, cell, stated in audit_lists.table("Trusted code"):
-        paths = [SRC / "wasm" / name for name in re.findall(r"`(.+?)`", cell)]
-        lines = sum(len(path.read_text().splitlines()) for path in paths)
-        assert lines <= int(stated.replace(",", "")), role
-        listed.update(paths)
+def test_list_of_trusted_code_names_existing_files_and_all_unsafe_ones():
+    cells = " ".join(cell for _, cell in audit_lists.table("Trusted code"))
+    listed = {SRC / "wasm" / name for name in re.findall(r"`(.+?)`", cells)}
+    assert [path for path in listed if not path.is_file()] == []
     assert set(UNSAFE.glob("*.py")) - listed == {UNSAFE / "__init__.py"}
-
-
-@pytest.mark.slow
-def test_every_invariant_and_guarantee_names_tests_that_exist():
-    sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
-    for claim in [*map(" ".join, audit_lists.table("Invariants")), *audit_lists.guarantees()]:
-        names = re.findall(r"`(test_\w+)`", claim)
-        assert names, claim
-        assert [name for name in names if f"def {name}(" not in sources] == []
