@@ -23,6 +23,7 @@ pytest_plugins = [
     "suites",
     "suite_check",
     "reruns",
+    "resuming",
     "stress",
     "leaks",
     "forking",
@@ -35,7 +36,7 @@ os.environ["WW_CACHE"] = str(Path(__file__).parent.parent / "build" / "cache")
 
 
 # Hypothesis deadlines are off, because a busy machine must not fail a test. The quick and integration suites
-# draw the same examples on every run; `--slow` draws new ones.
+# and the gate draw the same examples on every run; `--slow` and `--soak` draw new ones.
 settings.register_profile(
     "normal", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True, database=None
 )
@@ -86,7 +87,7 @@ def pytest_configure(config):
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
-    if config.getoption("--slow"):
+    if config.getoption("--slow") or config.getoption("--soak"):
         settings.load_profile("slow")
     else:
         # Hypothesis would parse all our imported modules for literals. That takes seconds in each worker, and

@@ -212,6 +212,14 @@ def test_slow_runs_the_marked_tests_and_then_seeds_for_the_stated_time(make, slo
     assert slow_runs == ["-m", "--seed-round=1", "--seed-round=2"]
 
 
+@pytest.mark.parametrize("options", [["--gate", "--resume"], ["--soak"], ["--upstream"]], ids=" ".join)
+def test_nightly_suites_have_their_own_commands(make, monkeypatch, options):
+    monkeypatch.setattr(make, "prepare_all_tests", lambda: None)
+    monkeypatch.setattr(make, "pytest", lambda arguments: arguments)
+    arguments = make.main([options[0].removeprefix("--"), "raft", "--no-rerun"])
+    assert (arguments[: len(options)], arguments[-2:]) == (options, ["tests/raft", "--no-rerun"])
+
+
 def test_quick_suite_stays_whole_without_reruns(make, slow_runs, monkeypatch):
     monkeypatch.setattr(make, "set_up", lambda *_, **__: SimpleNamespace(wait=lambda: 0))
     monkeypatch.setattr(make, "check", lambda suites: not suites)

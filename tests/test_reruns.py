@@ -8,44 +8,7 @@ from types import SimpleNamespace
 import pytest
 import virtual_time
 from failure_kinds import FailureKind, kind_of_failure
-from small_projects import run_pytest, write_project
-
-PRELUDE = """
-import gc, os, pathlib, pytest, socket
-
-def act(name, script):
-    path = pathlib.Path(f"{name}.tries")
-    with path.open("a") as file:
-        print(os.getpid(), file=file)
-    number = len(path.read_text().split())
-    step = (script.split() + ["pass"] * 9)[number - 1]
-    assert step != "fail", f"try {number}"
-    if step == "skip":
-        pytest.skip()
-    if step == "timeout":
-        raise TimeoutError
-    if step == "crash":
-        os._exit(0)
-    if step == "leak":
-        cycle = [socket.socket(socket.AF_UNIX)]
-        cycle.append(cycle)
-        gc.collect()
-        return cycle
-"""
-PARALLEL = ("-p", "xdist", "-n", "1")
-MARKS = {"guarded": '@pytest.mark.guarantee("files")\n', "searching": "@pytest.mark.search\n"}
-
-
-def scripted(**scripts):
-    """Return a file whose tests do the next word of their script in each run, and then pass."""
-    return PRELUDE + "".join(
-        f"{MARKS.get(name, '')}def test_{name}(): act({name!r}, {each!r})\n" for name, each in scripts.items()
-    )
-
-
-def tries(root, name):
-    """Return the number of processes in which a test has run."""
-    return len(set((root / f"{name}.tries").read_text().split()))
+from small_projects import PARALLEL, PRELUDE, run_pytest, scripted, tries, write_project
 
 
 @pytest.mark.slow

@@ -26,6 +26,13 @@ def test_slow(): ...
 @mark.nightly
 def test_nightly(): ...
 
+@mark.nightly
+@mark.parametrize("minutes", [1, param(60, marks=mark.soak)])
+def test_load(minutes): ...
+
+@mark.upstream
+def test_theirs(): ...
+
 @mark.slow
 @mark.parametrize("nodes", [3, 5, param(50, marks=mark.nightly)])
 @mark.seeds(range(100, 200, 10))
@@ -66,7 +73,10 @@ def selected(root: Path, options: str) -> list[str]:
     [
         ("--quick", "new guarantee seeded[10] seeded[11] both[shared-a] both[shared-b]"),
         ("--integration", "slow batch[100-3] batch[100-5] both[process-a] both[process-b]"),
-        ("--slow -m nightly", "nightly batch[100-50]"),
+        ("--gate", "nightly load[1] batch[100-50]"),
+        ("--soak", "load[60]"),
+        ("--upstream", "theirs"),
+        ("--slow -m nightly", "nightly load[1] load[60] theirs batch[100-50]"),
         ("--slow --guarantee=files", "guarantee slow"),
         ("--slow --guarantee=regions", "slow"),
         ("tests --quick -k both", "both[shared-a] both[shared-b]"),
@@ -103,7 +113,9 @@ def test_no_test_starts_after_the_time_for_seeds_is_used_up(project):
     assert "3 skipped" in run_pytest(project, "--seed-round=1", "--stop-at=1").stdout
 
 
-@pytest.mark.parametrize("options", ["--quick --slow", "--seeds=0", "--stress=0"])
+@pytest.mark.parametrize(
+    "options", ["--quick --slow", "--gate --soak", "--seeds=0", "--stress=0", "--resume --stress=2"]
+)
 def test_invalid_options_are_refused(project, options):
     assert run_pytest(project, *options.split()).returncode == pytest.ExitCode.USAGE_ERROR
 
@@ -160,6 +172,7 @@ LINKS = "- **Links.** Key: `links`.\n"
         ("", "mark.guarantee('files', 'links')", "test_it: unknown guarantee 'links'"),
         ("", "mark.guarantee(key='files')", "test_it: its `guarantee` mark has no key"),
         ("", "mark.guarantee('files'), mark.nightly", "'files', but it is nightly"),
+        ("", "mark.guarantee('files'), mark.soak", "'files', but it is nightly"),
         ("- **Links.**\n", "", '"**Links.**": this guarantee has no key'),
         ("- **Links.** Key: `files`.\n", "", "also has the key 'files'"),
         ("", "mark.slow", "kv/: this folder has no quick test"),

@@ -8,7 +8,7 @@ from pathlib import Path
 SETTINGS = """
 [pytest]
 testpaths = tests
-addopts = -ra -p suites -p suite_check -p reruns -p stress -p leaks -p no:cacheprovider
+addopts = -ra -p suites -p suite_check -p reruns -p resuming -p stress -p leaks -p no:cacheprovider
 filterwarnings = error::ResourceWarning
     error::pytest.PytestUnraisableExceptionWarning
 markers =
@@ -17,7 +17,45 @@ markers =
     seeds
     guarantee
     search
+    soak
+    upstream
 """
+PRELUDE = """
+import gc, os, pathlib, pytest, socket
+
+def act(name, script):
+    path = pathlib.Path(f"{name}.tries")
+    with path.open("a") as file:
+        print(os.getpid(), file=file)
+    number = len(path.read_text().split())
+    step = (script.split() + ["pass"] * 9)[number - 1]
+    assert step != "fail", f"try {number}"
+    if step == "skip":
+        pytest.skip()
+    if step == "timeout":
+        raise TimeoutError
+    if step == "crash":
+        os._exit(0)
+    if step == "leak":
+        cycle = [socket.socket(socket.AF_UNIX)]
+        cycle.append(cycle)
+        gc.collect()
+        return cycle
+"""
+PARALLEL = ("-p", "xdist", "-n", "1")
+MARKS = {"guarded": '@pytest.mark.guarantee("files")\n', "searching": "@pytest.mark.search\n"}
+
+
+def scripted(**scripts):
+    """Return a file whose tests do the next word of their script in each run, and then pass."""
+    return PRELUDE + "".join(
+        f"{MARKS.get(name, '')}def test_{name}(): act({name!r}, {each!r})\n" for name, each in scripts.items()
+    )
+
+
+def tries(root, name):
+    """Return the number of processes in which a test has run."""
+    return len(set((root / f"{name}.tries").read_text().split()))
 
 
 def write_project(root, files):

@@ -11,15 +11,15 @@ import pytest
 ROUNDS_PER_RANGE = 10
 """The number of rounds that use up the range of a `seeds` mark. Later rounds continue beyond it."""
 
-_MARKED_FILE = re.compile(rb"(?m)^pytestmark = [^(#\n]*pytest\.mark\.(slow|nightly)\b")
-
 
 class Suite(enum.Enum):
-    """The first suite that runs a case."""
+    """The suite of a case. The values are the marks; if a case has several, the last one decides."""
 
-    QUICK = enum.auto()
-    INTEGRATION = enum.auto()
-    NIGHTLY = enum.auto()
+    QUICK = None
+    INTEGRATION = "slow"
+    GATE = "nightly"
+    SOAK = "soak"
+    UPSTREAM = "upstream"
 
     @property
     def is_nightly(self) -> bool:
@@ -27,11 +27,21 @@ class Suite(enum.Enum):
         return self not in {Suite.QUICK, Suite.INTEGRATION}
 
 
+_SUITES_BY_MARK = {suite.value: suite for suite in reversed(Suite) if suite.value}
+_MARKED_FILE = re.compile(
+    rf"(?m)^pytestmark = [^(#\n]*pytest\.mark\.({'|'.join(_SUITES_BY_MARK)})\b".encode()
+)
+
+
 def suite_of(item: pytest.Item) -> Suite:
     """Return the suite that a case's marks select."""
-    if item.get_closest_marker("nightly"):
-        return Suite.NIGHTLY
-    return Suite.INTEGRATION if item.get_closest_marker("slow") else Suite.QUICK
+    marks = {mark.name for mark in item.iter_markers()}
+    return next((suite for mark, suite in _SUITES_BY_MARK.items() if mark in marks), Suite.QUICK)
+
+
+def _named_suites(config: pytest.Config) -> set[Suite]:
+    """Return the suites whose own options are given."""
+    return {suite for suite in Suite if config.getoption(suite.name.lower())}
 
 
 def guarantees_of(item: pytest.Item) -> set[str]:
@@ -43,7 +53,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("suites").addoption
     add("--quick", action="store_true", help="run only the unmarked tests")
     add("--integration", action="store_true", help="run only the tests marked slow, but not nightly")
-    add("--slow", action="store_true", help="also run the tests marked slow or nightly")
+    add("--gate", action="store_true", help="run only the tests marked nightly, but not soak or upstream")
+    add("--soak", action="store_true", help="run only the tests marked soak")
+    add("--upstream", action="store_true", help="run only the tests marked upstream")
+    add("--slow", action="store_true", help="run the tests of all suites")
     add("--guarantee", metavar="KEY", help="run only the tests of this guarantee of AUDITING.md")
     add("--seeds", type=int, metavar="N", help="run each test marked `seeds` with N seeds")
     add("--seed", type=int, metavar="SEED", help="run each test marked `seeds` with this seed")
@@ -55,8 +68,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     option = config.option
-    if option.quick + option.integration + option.slow > 1:
-        raise pytest.UsageError("--quick, --integration and --slow exclude each other: give one of them")
+    if len(_named_suites(config)) + option.slow > 1:
+        raise pytest.UsageError(
+            "--quick, --integration, --gate, --soak, --upstream and --slow exclude each other: "
+            "give one of them"
+        )
     for name, value in (("--seeds", option.seeds), ("--seed-round", option.seed_round)):
         if value is not None and value < 1:
             raise pytest.UsageError(f"invalid {name} {value}: use 1 or more")
@@ -75,9 +91,7 @@ def pytest_pycollect_makeitem(
 ) -> list[pytest.Item] | None:
     """Spare each worker of the quick suite from generating the cases of marked functions."""
     if collector.config.option.quick and name.startswith("test_"):
-        return (
-            [] if any(mark.name in {"slow", "nightly"} for mark in getattr(obj, "pytestmark", ())) else None
-        )
+        return [] if any(mark.name in _SUITES_BY_MARK for mark in getattr(obj, "pytestmark", ())) else None
     return None
 
 
@@ -100,20 +114,20 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     metafunc.parametrize(name, seeds if option.seed is None else [option.seed])
 
 
-# Runs before pytest's own hook, so that `-m slow` selects nightly tests.
+# Runs before pytest's own hook, so that `-m slow` and `-m nightly` also select the later suites.
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     option = config.option
-    wanted = set(Suite) if option.slow else {Suite.INTEGRATION if option.integration else Suite.QUICK}
+    named = _named_suites(config)
+    wanted = set(Suite) if option.slow else named or {Suite.QUICK}
     # In a whole suite, thousands of skips would hide the tests that lack a requirement.
-    reports_others = config.args_source is pytest.Config.ArgsSource.ARGS and not (
-        option.quick or option.integration
-    )
+    reports_others = config.args_source is pytest.Config.ArgsSource.ARGS and not named
     selected = []
     deselected = []
     for item in items:
         suite = suite_of(item)
-        if suite is Suite.NIGHTLY:
+        if suite.is_nightly:
+            item.add_marker(pytest.mark.nightly)
             item.add_marker(pytest.mark.slow)
         lacks_seeds = option.seed_round and not item.get_closest_marker("seeds")
         if lacks_seeds or (option.guarantee and option.guarantee not in guarantees_of(item)):
@@ -121,7 +135,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         elif suite in wanted:
             selected.append(item)
         elif reports_others:
-            item.add_marker(pytest.mark.skip(reason="slow test; run with --slow or --integration"))
+            item.add_marker(pytest.mark.skip(reason=f"slow test; run with --slow or --{suite.name.lower()}"))
             selected.append(item)
         else:
             deselected.append(item)
