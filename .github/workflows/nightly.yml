@@ -1,4 +1,4 @@
-# Runs every slow and nightly test, and the engine's tests with the newest wasmtime. Reports its patches.
+# Runs all suites but the quick one, and the engine's tests with the newest wasmtime. Reports its patches.
 name: nightly
 
 on:
@@ -10,57 +10,54 @@ permissions:
   contents: read
 
 jobs:
-  suites:
+  commands:
     runs-on: ubuntu-24.04
     outputs:
-      names: ${{ steps.list.outputs.names }}
+      all: ${{ steps.list.outputs.all }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - id: list
-        run: python3 -c 'import json, make; print("names=" + json.dumps([*make.slow_suites(make.ROOT / "tests")]))' >> "$GITHUB_OUTPUT"
+        shell: python
+        run: |
+          import json, os, runpy
+          make = runpy.run_path("make.py")
+          # The job `packages` runs these three.
+          names = sorted(make["slow_suites"](make["ROOT"] / "tests").keys() - {"native", "posix", "sandbox"})
+          with open(os.environ["GITHUB_OUTPUT"], "a") as output:
+              print("all=" + json.dumps([*(f"slow {name}" for name in names), "soak", "upstream"]), file=output)
 
   slow:
-    needs: suites
+    needs: commands
     strategy:
       fail-fast: false
       matrix:
-        suite: ${{ fromJSON(needs.suites.outputs.names) }}
-        exclude: [suite: native, suite: posix, suite: sandbox] # the job `packages` runs these
+        command: ${{ fromJSON(needs.commands.outputs.all) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: # as for the integration job in tests.yml
       image: python:3.14-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the compatibility tests check out earlier commits
-      # git and wetware's cache refuse folders of another user.
-      - run: chown root "$HOME" /__w "$(dirname "$GITHUB_WORKSPACE")" "$GITHUB_WORKSPACE" && chown -R root .git
-      - uses: actions/setup-go@v5
+      - uses: ./.github/actions/test-container
         with:
-          go-version: stable
-          cache: false
-      - run: >-
-          apt-get update && apt-get install -y --no-install-recommends
-          binaryen chromium etcd-server iproute2 nftables prometheus redis-server
-          mariadb-server-core mmdebstrap postgresql qemu-user
-      - run: >-
-          curl -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal -t wasm32-wasip1 -t wasm32-wasip2
-          && echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
-      - if: matrix.suite == 'cli'
-        uses: actions/checkout@v4
+          packages: binaryen mariadb-server-core mmdebstrap prometheus qemu-user
+      - if: matrix.command == 'upstream'
+        uses: actions/checkout@v7
         with:
           repository: WebAssembly/wasi-testsuite
           ref: prod/testsuite-base
           path: build/wasi-testsuite
-      - run: WASI_TESTSUITE="$PWD/build/wasi-testsuite" python3 make.py slow "$SUITE" -- --real-processes
-        env:
-          SUITE: ${{ matrix.suite }}
+      - run: WASI_TESTSUITE="$PWD/build/wasi-testsuite" python3 make.py ${{ matrix.command }} -- --real-processes
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
-          name: flaky-${{ matrix.suite }}
+          name: flaky-${{ matrix.command }}
           path: build/flaky
           if-no-files-found: ignore
 
@@ -71,7 +68,7 @@ jobs:
       image: python:3.14-trixie
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # git and wetware's cache refuse folders of another user.
       - run: chown root "$HOME" /__w "$(dirname "$GITHUB_WORKSPACE")" "$GITHUB_WORKSPACE" && chown -R root .git
       - name: Install the programs that recipes need
@@ -80,15 +77,24 @@ jobs:
           # shellcheck disable=SC2046 # one argument per package
           apt-get install --yes rustup $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
           print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
-      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
+      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
       - run: python3 make.py data all
+        id: extras
       - run: python3 make.py slow native posix sandbox
+      - if: ${{ !cancelled() && steps.extras.outcome == 'success' }}
+        run: python3 make.py soak native posix sandbox
+      - if: ${{ !cancelled() && steps.extras.outcome == 'success' }}
+        run: python3 make.py upstream native posix sandbox
 
   newest:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: ./.github/actions/toolchains
       - run: python3 make.py newest
 
   patches: # fails if wasmtime has a newer patch than a release would have
@@ -99,6 +105,9 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - run: python3 make.py release engine
       - run: .venv/bin/python native/release_engine.py

@@ -1,4 +1,4 @@
-# On a tag such as v0.5.0: builds and checks the release, and publishes it in this repository.
+# On a tag such as v0.6.0: builds and checks the release, and publishes it in this repository.
 # Started by hand, it publishes nothing. CONTRIBUTING.md describes the commands, and the optional upload to PyPI.
 name: release
 
@@ -17,10 +17,11 @@ jobs:
   checks: # with fixed seeds and without other projects' branches, unlike the nightly workflow
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: ./.github/actions/toolchains
       - if: github.event_name == 'push'
         run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
       - run: python3 make.py release engine
@@ -35,33 +36,50 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.14"
+          python-version-file: .python-version
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch perl pkg-config
       - run: python3 make.py release engine
-      - run: rustup toolchain install 1.93 --target wasm32-unknown-emscripten && rustup default 1.93
+      - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
       - run: python3 make.py data all -- --portable
       - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: extras-${{ matrix.runner }}
           path: dist/wetware_*.whl
+
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container: # as for the integration job in tests.yml
+      image: python:3.14-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # the compatibility tests check out earlier commits
+      - uses: ./.github/actions/test-container
+      - run: python3 make.py release engine
+      - run: python3 make.py gate --no-rerun
 
   source: # lists the extras of both architectures, so that all wheels have the same interpreter
     needs: extras
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/download-artifact@v8
         with: {path: dist, merge-multiple: true}
       - run: python3 make.py release source site
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: wetware-source
           path: dist/*.tar.gz
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: site
           path: dist/*.zip
@@ -70,27 +88,27 @@ jobs:
     needs: source
     strategy:
       matrix:
-        python: [cp311-cp311, cp312-cp312, cp313-cp313, cp314-cp314, cp315-cp315]
+        python: [cp314-cp314, cp315-cp315]
         machine: [x86_64, aarch64]
     runs-on: ${{ matrix.machine == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     container: quay.io/pypa/manylinux_2_28_${{ matrix.machine }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {pattern: "{extras-*,wetware-source}", path: dist, merge-multiple: true}
-      - uses: mamba-org/setup-micromamba@v2 # conda-forge's wasm-opt runs on manylinux's old glibc
+      - uses: mamba-org/setup-micromamba@v3 # conda-forge's wasm-opt runs on manylinux's old glibc
         with:
           environment-name: tools
           create-args: --channel conda-forge binaryen=121
       - run: /opt/python/${{ matrix.python }}/bin/python3 make.py release wheel rehearse
         shell: bash -el {0}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: wetware-${{ matrix.python }}-${{ matrix.machine }}
           path: dist/wetware-*.whl
 
   images:
-    needs: [checks, wheels]
+    needs: [checks, gate, wheels]
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -99,14 +117,14 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {path: dist, merge-multiple: true}
       - run: python3 make.py release image node-image
-      - uses: docker/login-action@v3 # podman reads these credentials too
+      - uses: docker/login-action@v4 # podman reads these credentials too
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - if: github.event_name == 'push'
         run: python3 make.py release push
@@ -121,10 +139,13 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/download-artifact@v8
         with: {path: dist, merge-multiple: true}
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - run: python3 make.py release publish
         env:
@@ -138,9 +159,9 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {pattern: extras-*, path: extras, merge-multiple: true}
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {pattern: wetware-*, path: dist, merge-multiple: true}
       # First, because only a successful upload proves that the names that wetware's extras require are ours.
       - uses: pypa/gh-action-pypi-publish@release/v1
