@@ -1,13 +1,13 @@
-"""Collects wetware's documented interface as data.
+"""Collects the interface that a release's user documentation shows, as data.
 
-    python tests/compat/versions.py 3 tests/compat/collect.py CHECKOUT > tests/compat/interface_v3.json
+    python tests/compat/versions.py N tests/compat/collect.py CHECKOUT > tests/compat/interface_vN.json
 
-This finds the names used or documented in README.md, `docs/`, `examples/`, `sdk/` and the `ww new` templates
-of a checkout (such as `build/versions/af3b5cd4`, created by `versions.py`), and describes them using the
-checkout's own code. `test_interface.py` describes the same names with the current code (`describe`) in a
-separate process, and compares. Undocumented names have no compatibility guarantee.
+This finds the names in README.md, the tutorials, guides and reference, `examples/`, `sdk/` and the `ww new`
+templates of a checkout (such as `build/versions/3435d6222`, created by `versions.py`), and describes them
+using the checkout's own code. `test_interface.py` describes the same names with the current code (`--like`)
+in a separate process, and compares. Other names have no compatibility guarantee, even if they are exported.
 
-Install the extra `dev-agents` first: a module whose framework is missing is left out without an error.
+Install the extra `dev-agents` first, because the documentation shows modules that import a framework.
 
 Signatures use Python syntax without annotations, and `name=` marks an optional parameter: `node, *, args=,
 **more`.
@@ -23,7 +23,6 @@ import re
 import sys
 import textwrap
 import types
-import warnings
 from pathlib import Path
 
 FENCE = re.compile(r"^```python.*?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -34,57 +33,46 @@ LOGGER = re.compile(r'\bgetLogger\(\s*(?:__name__|"(wetware[\w.]*)")\s*\)')
 GO_DECLARATION = re.compile(
     r"^(?:func (?:\(\w+ \*?[A-Z]\w*\) )?[A-Z]\w*\(.*?(?= \{$)|type [A-Z]\w* \w+)", re.MULTILINE
 )
-WITHOUT_MODULE = {
-    ("wetware.cluster.dial", "UnreachableError"),
-    ("wetware.errors", ""),
-    ("wetware.process.reasons", ""),
-    ("wetware.raft.core", "ReadMode"),
-    ("wetware.schema.core_capnp", "Volume"),
-    ("wetware.services.offer", "NothingOfferedError"),
-    ("wetware.services.topic", "join"),
-    ("wetware.services.topic", "router_of"),
-}
-"""Names that the documents mention without their module. The paths are those of commit 6cadd7c."""
-RETURNED = {
-    "wetware.client.functions": ["Functions", "FunctionState"],
-    "wetware.client.jobs": ["Jobs", "JobResult", "JobState"],
-    "wetware.client.pool": ["Pool"],
-    "wetware.client.secrets": ["Secrets"],
-    "wetware.client.services": ["Service", "ServiceState", "CopyState"],
-    "wetware.kept.client": ["KeptSandbox", "KeptSandboxes"],
-    "wetware.sandbox.interpreter": ["Interpreter"],
-    "wetware.services.blobs.client": ["Blobs"],
-    "wetware.services.store.client": ["Store"],
-}
-"""Classes that documented methods return, and that users never import; each has its oldest path."""
-NOT_MEANT = {
-    "Process": {"connection", "entry", "executor", "offer"},
-    "Program": {
-        "accepts",
-        "brief",
-        "can_talk",
-        "counts",
-        "debt",
-        "drop",
-        "engine",
-        "explains",
-        "keep",
-        "maps",
-    }
-    | {"memory", "opaque", "outcome", "prepare", "uses_native_wasi"},
-    "RaftNode": {"known", "member", "pause", "resume", "runner", "taken"},
-}
-"""Members whose names occur in the documents only with another meaning."""
+AUTODOC = re.compile(r"^\.\. auto(class|exception|module):: (\S+)\n((?: +:.*\n)*)", re.MULTILINE)
+AUTODOC_OPTION = re.compile(r":([\w-]+):(.*)")
+NAMED_LOGGER = re.compile(r"\blogger\s+`(wetware[\w.]*)`")
+USER_TEXTS = (
+    "README.md",
+    *(f"docs/{part}/*.md" for part in ("tutorials", "guides", "reference")),
+    "examples/**/*.py",
+    "examples/**/*.md",
+    "sdk/**/*.md",
+    "src/wetware/cli/templates/**/*.txt",
+)
+WITHOUT_MODULE = {("wetware.raft.core", "ReadMode")}
+"""Names that the texts show without their module."""
+FORMER_NAMES_PAGE = "docs/reference/renamed.md"
+"""It only tells readers of older code what to write instead."""
+FORMER_NAMES_MODULE = "wetware.base.renamed"
+"""It only implements those names, although the crawler of 0.5.0 imports it."""
+FORMER_MEMBERS = {"patience": "wetware.work.", "copies": "wetware.work.", "holds": "wetware.raft.testing"}
+"""The names on that page that are still members of classes, each with the start of those classes' modules."""
 
 
-# -- what is documented --------------------------------------------------------------------------------------
+# --- what is documented ---
 
 
 def sources(root):
     """Return the user-facing texts, by path."""
-    found = [root / "README.md", *(root / "docs").rglob("*.md"), *(root / "examples").rglob("*.py")]
-    found += [*(root / "sdk").rglob("*.md"), *(root / "src/wetware/cli/templates").rglob("*.txt")]
+    found = {path for pattern in USER_TEXTS for path in root.glob(pattern)} - {root / FORMER_NAMES_PAGE}
     return {path: path.read_text(encoding="utf-8") for path in sorted(found)}
+
+
+def is_program(path):
+    """Return whether a text is Python source."""
+    return path.name.endswith((".py", ".py.txt"))
+
+
+def code_in(texts):
+    """Return the programs, the Python blocks and the inline code of the texts, joined."""
+    prose = "\n".join(text for path, text in texts.items() if path.suffix == ".md")
+    programs = [text for path, text in texts.items() if is_program(path)]
+    return "\n".join([*FENCE.findall(prose), *re.findall(r"`[^`\n]+`", prose), *programs])
 
 
 def names_in_code(code):
@@ -107,71 +95,152 @@ def names_in_code(code):
     return found
 
 
-def documented(root):
+def mentioned(texts):
     """Return all (module, name) pairs that the texts use or mention.
 
     The name is empty for a module that is mentioned on its own, and None for one only run by `python -m`.
     """
-    texts = sources(root)
-    words = set(re.findall(r"\w+", "\n".join(texts.values())))
-    found = {(module, name) for module, name in WITHOUT_MODULE if not name or name in words}
-    found |= {(module, name) for module, names in RETURNED.items() for name in names}
+    found = set(WITHOUT_MODULE)
     for path, text in texts.items():
         if path.suffix == ".md":
             for block in FENCE.findall(text):
                 found |= names_in_code(textwrap.dedent(block))
             for run, dotted in DOTTED.findall(CLICK_DIRECTIVE.sub("", text)):
                 module, _, last = dotted.rpartition(".")
-                found.add((module, last) if last[:1].isupper() else (dotted, None if run else ""))
-        elif path.name.endswith((".py", ".py.txt")):
+                is_name = last[:1].isupper() or (module and not is_module(dotted))
+                found.add((module, last) if is_name else (dotted, None if run else ""))
+        elif is_program(path):
             found |= names_in_code(text)
     return found
 
 
-def interface(root):
-    """Return the public names by module. A module mentioned on its own stands for all its exports."""
-    wanted = {}
-    for module, name in documented(root):
-        try:
-            imported = importlib.import_module(module)
-        except ImportError:
-            continue  # an attribute of a class is used
-        names = wanted.setdefault(imported.__name__, set())  # the new path, if the module has moved
+def is_module(name):
+    """Return whether a dotted name is that of a module. Raises `ImportError` if a dependency is missing."""
+    try:
+        importlib.import_module(name)
+    except ModuleNotFoundError as error:
+        if not error.name.startswith("wetware"):
+            raise
+        return False
+    return True
+
+
+def api_reference(texts):
+    """Return the autodoc options of each module and class in the API reference."""
+    found = {}
+    for kind, dotted, lines in AUTODOC.findall("\n".join(texts.values())):
+        options = {name: re.findall(r"\w+", words) for name, words in AUTODOC_OPTION.findall(lines)}
+        if kind == "module":
+            module = importlib.import_module(dotted)
+            found[module] = options
+            for name in module.__all__:
+                if inspect.isclass(value := getattr(module, name)):
+                    found.setdefault(value, {})
+        else:
+            module, _, name = dotted.rpartition(".")
+            found[getattr(importlib.import_module(module), name)] = options
+    return found
+
+
+def documented_names(texts):
+    """Return the documented names, by the module path that the texts show.
+
+    A module that is mentioned on its own stands for the exports that the texts name in inline code. If the
+    API reference includes the whole module, it stands for all exports.
+    """
+    reference, wanted = api_reference(texts), {}
+    quoted = set(re.findall(r"(?<=[`(])(\w+)[`(.]", code_in(texts)))
+    for path, name in mentioned(texts):
+        if path == FORMER_NAMES_MODULE or not is_module(path):  # the path can end in a class
+            continue
+        module, names = importlib.import_module(path), wanted.setdefault(path, set())
         if name == "":
-            names.update(getattr(imported, "__all__", ()))
-        elif name and not inspect.ismodule(getattr(imported, name, None)):
+            names.update(
+                each for each in getattr(module, "__all__", ()) if module in reference or each in quoted
+            )
+        elif name and not inspect.ismodule(getattr(module, name, None)):
             names.add(name)
-    return {module: sorted(names) for module, names in sorted(wanted.items())}
+    return {path: sorted(names) for path, names in sorted(wanted.items())}
 
 
-def without_internals(names, root):
-    """Remove class members that neither the texts nor the class's docstring mention."""
-    text = "\n".join(sources(root).values())
-    code = "\n".join([*FENCE.findall(text), *re.findall(r"`([^`\n]+)`", text), *examples(root)])
-    known = set(re.findall(r"\w+", code))
+def is_in_reference(cls, member, options):
+    """Return whether autodoc shows a member of a class, given the options of its directive."""
+    if member in options.get("exclude-members", ()):
+        return False
+    if is_record(cls) and member in instance_attributes(cls):
+        return True
+    if "no-members" in options or "members" in options:
+        return member in options.get("members", ())
+    if member not in vars(cls) and "inherited-members" not in options:
+        return False
+    value = inspect.getattr_static(cls, member, None)
+    is_code = inspect.isroutine(value) or isinstance(value, property)
+    return bool(is_code and inspect.getdoc(getattr(cls, member))) or "undoc-members" in options
+
+
+def is_record(cls):
+    """Return whether a class is a dataclass, a named tuple, a `TypedDict` or an enum."""
+    marks = "__dataclass_fields__", "_fields", "__optional_keys__"
+    return issubclass(cls, enum.Enum) or any(hasattr(cls, mark) for mark in marks)
+
+
+def remove_name(members, name):
+    """Remove a name from a class's members, and from the keywords of its methods."""
+    members.pop(name, None)
+    members.update({member: text.replace(f", {name}=", "") for member, text in members.items()})
+
+
+def remove_undocumented_members(names, texts):
+    """Remove the members and constructors that neither the texts nor the API reference show."""
+    code, reference = code_in(texts), api_reference(texts)
+    used, owners = set(re.findall(r"[.`](\w+)", code)), {}
+    for owner, member in re.findall(r"\b(\w{4,})\.(?=(\w+))", code):
+        owners.setdefault(member, set()).add(owner)
     for module, described in names.items():
         for name, found in list(described.items()):
             if "missing" in found:  # it appears only in annotations, which are never evaluated
                 del described[name]
-                continue
-            if found["kind"] != "class":
-                continue
-            cls = getattr(importlib.import_module(module), name)
-            record = hasattr(cls, "__dataclass_fields__") or issubclass(cls, enum.Enum)
-            if not record and not re.search(rf"\b{name}\(", code):
-                found.pop("call", None)  # users receive such objects, but do not create them
-            if not re.search(rf"\b{name}\.Server\b", code):
-                found.pop("served by", None)  # users are not expected to implement it
-            for member in list(found["members"]):
-                named = member in known and member not in NOT_MEANT.get(name, ())
-                if not record and not named and not is_documented(cls, member):
-                    del found["members"][member]
-    return names
+            elif found["kind"] == "class":
+                cls = getattr(importlib.import_module(module), name)
+                if not re.search(rf"\b{name}\(", code):
+                    found.pop("call", None)  # users receive such objects, but do not create them
+                if not re.search(rf"\b{name}\.Server\b", code):
+                    found.pop("served by", None)  # users are not expected to implement it
+                for former, package in FORMER_MEMBERS.items():
+                    if cls.__module__.startswith(package):
+                        remove_name(found["members"], former)
+                for member in list(found["members"]):
+                    if cls in reference:
+                        # Many classes share a member's name, so the object must be named after this class.
+                        is_shown = any(each.lower() in name.lower() for each in owners.get(member, ()))
+                        is_shown |= is_documented(cls, member) or is_in_reference(cls, member, reference[cls])
+                    else:
+                        is_shown = member in used
+                    if not (is_shown or issubclass(cls, enum.Enum)):
+                        del found["members"][member]
 
 
-def examples(root):
-    """Return the texts that are programs."""
-    return [text for path, text in sources(root).items() if path.name.endswith((".py", ".py.txt"))]
+def remove_hidden_commands(commands, texts):
+    """Remove the commands and options that `--help` hides, unless the texts show them."""
+    text = "\n".join(texts.values())
+
+    def is_shown(name, described):
+        return not described.get("hidden") or re.search(rf"{name}(?![\w-])", text)
+
+    for name, command in list(commands.items()):
+        command["options"] = {key: one for key, one in command["options"].items() if is_shown(key, one)}
+        if not is_shown(name, command):
+            del commands[name]
+
+
+def record(root):
+    """Return the contents of an `interface_v*.json` file, for a checkout whose code this process imports."""
+    texts = sources(root)
+    found = describe(documented_names(texts), root)
+    remove_undocumented_members(found["names"], texts)
+    remove_hidden_commands(found["commands"], texts)
+    found["loggers"] = sorted(set(NAMED_LOGGER.findall("\n".join(texts.values()))))
+    return found
 
 
 def is_documented(cls, member):
@@ -197,14 +266,12 @@ def spread(function, parameters):
 
 
 def signature_text(function, *, bound=False):
-    """Return a signature in one line, or None if it is unknown. A renamed keyword is `former>current`."""
+    """Return a signature in one line, or None if it is unknown."""
     try:
         parameters = list(inspect.signature(function).parameters.values())
     except TypeError, ValueError:
         return None
     words, before = [], None
-    renamed = getattr(function.__init__ if inspect.isclass(function) else function, "former_keywords", {})
-    former = {new: f"{old}>" for old, new in renamed.items()}
     for parameter in spread(function, parameters[1:] if bound else parameters):
         kind = parameter.kind
         if before is parameter.POSITIONAL_ONLY and kind is not before:
@@ -212,7 +279,7 @@ def signature_text(function, *, bound=False):
         if kind is parameter.KEYWORD_ONLY and before not in (kind, parameter.VAR_POSITIONAL):
             words.append("*")
         stars = {parameter.VAR_POSITIONAL: "*", parameter.VAR_KEYWORD: "**"}.get(kind, "")
-        name = stars + former.get(parameter.name, "") + parameter.name
+        name = stars + parameter.name
         words.append(name + ("" if parameter.default is parameter.empty else "="))
         before = kind
     if before is inspect.Parameter.POSITIONAL_ONLY:
@@ -344,6 +411,8 @@ def describe_options(command, prefix):
             shown["choices"] = sorted(map(str, parameter.type.choices))
         if parameter.multiple:
             shown["repeatable"] = True
+        if parameter.hidden:
+            shown["hidden"] = True
         if parameter.required:
             shown["required"] = True
         shown["variable"] = parameter.envvar or f"{prefix}_{parameter.name.upper()}"
@@ -352,16 +421,19 @@ def describe_options(command, prefix):
     return {"arguments": arguments, "options": dict(sorted(options.items()))}
 
 
-def describe_commands(command, words=("ww",)):
+def describe_commands(command, words=("ww",), *, is_hidden=False):
     """Describe every `ww` command, by its full name."""
     import click
 
     prefix = "_".join(words).upper().replace("-", "_")
-    found = {" ".join(words): describe_options(command, prefix)}
+    is_hidden |= command.hidden
+    found = {" ".join(words): describe_options(command, prefix) | ({"hidden": True} if is_hidden else {})}
     if isinstance(command, click.Group):
         context = click.Context(command)
         for name in command.list_commands(context):
-            found |= describe_commands(command.get_command(context, name), (*words, name))
+            found |= describe_commands(
+                command.get_command(context, name), (*words, name), is_hidden=is_hidden
+            )
     return found
 
 
@@ -440,7 +512,7 @@ def describe_loggers(root):
 
 
 def describe(names, root):
-    """Return the contents of an `interface_v*.json` file for the code that this process imports."""
+    """Describe these names, and all commands, schemas and loggers, of the code that this process imports."""
     from wetware.cli.app import app
 
     return {
@@ -469,26 +541,21 @@ def readable(value, indent=0):
 
 
 def main():
-    """Print the interface of a checkout, or its description of the names in earlier interfaces."""
+    """Print the documented interface of a checkout, or its description of the names in a record."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("checkout", type=Path)
-    parser.add_argument("--like", type=Path, nargs="+", help="ask for the names of these files instead")
+    parser.add_argument("--like", type=Path, help="describe the names of this record instead")
     options = parser.parse_args()
     root = options.checkout.resolve()
     sys.path.insert(0, str(root / "src"))
-    warnings.simplefilter("ignore", DeprecationWarning)
     stand_in_for_hosts()
     if options.like:
-        names = {}
-        for path in options.like:
-            for module, described in json.loads(path.read_text(encoding="utf-8"))["names"].items():
-                names.setdefault(module, set()).update(described)
+        names = json.loads(options.like.read_text(encoding="utf-8"))["names"]
         found = {"modules": describe_modules(names), **describe(names, root)}
     else:
-        found = describe(interface(root), root)
-        without_internals(found["names"], root)
+        found = record(root)
     print(readable(found))
 
 

@@ -1,6 +1,6 @@
 """Collects the gateway's routes, and the fields of the bodies that `/openapi.json` describes.
 
-    python tests/compat/versions.py 6 tests/compat/collect_routes.py > tests/compat/routes_v6.json
+    python tests/compat/versions.py N tests/compat/collect_routes.py > tests/compat/routes_vN.json
 
 `test_gateway_routes.py` compares the result with the current code.
 """

@@ -31,6 +31,8 @@ The archive contains:
   other records that `programs/write_versioned.py` lists.
 - `typed` (since format 13): an embedded node's directory, with work, templates and sandboxes that need 0.4,
   and the other records that `programs/write_typed.py` lists.
+- `durable` (since format 14): an embedded node's directory, with durable actors and a function's journal, as
+  `programs/write_durable.py` lists.
 - `pickles.json` (since format 13): pickles of public objects, from `programs/pickles.py`. It takes the names
   from the format's `interface_v*.json`, so collect that first.
 - `cache`: one compiled program, of which only the name is valid.
@@ -389,6 +391,13 @@ def make_typed(folder):
         return json.loads(run_program(env, "write_typed.py", folder))
 
 
+def make_durable(folder):
+    """Write the directory of a node with durable actors and a journal; return facts about them."""
+    with tempfile.TemporaryDirectory() as name:
+        env = with_clock_set_back(environment(TREE, folder), Path(name))
+        return json.loads(run_program(env, "write_durable.py", folder))
+
+
 def make_pickles(path):
     """Write pickles of the public objects."""
     interface = Path(__file__).with_name(f"interface_v{max(FORMATS)}.json")
@@ -441,6 +450,7 @@ def main(folder):
     expected["purged"] = asyncio.run(make_purged(folder))
     expected["versioned"] = json.loads(run_program(environment(TREE, folder), "write_versioned.py", folder))
     expected["typed"] = make_typed(folder)
+    expected["durable"] = make_durable(folder)
     make_pickles(folder / "pickles.json")
     expected["endpoints"] = asyncio.run(make_route(folder / "run"))
     expected["full"] = asyncio.run(make_full_store(folder / "full"))

@@ -1,11 +1,11 @@
-"""The gateway keeps the routes and fields that `collect_routes.py` has recorded for earlier versions."""
+"""The gateway keeps the routes and fields that `collect_routes.py` has recorded for the previous release."""
 
 import json
 from pathlib import Path
 
 import pytest
 from collect_routes import describe_routes
-from versions import GATEWAY_FORMATS
+from versions import PREVIOUS_RELEASE
 
 
 @pytest.fixture(scope="module")
@@ -13,9 +13,11 @@ def today():
     return describe_routes()
 
 
-@pytest.fixture(params=GATEWAY_FORMATS)
-def before(request):
-    return json.loads((Path(__file__).parent / f"routes_v{request.param}.json").read_text(encoding="utf-8"))
+@pytest.fixture
+def before():
+    return json.loads(
+        (Path(__file__).parent / f"routes_v{PREVIOUS_RELEASE}.json").read_text(encoding="utf-8")
+    )
 
 
 def breaking_changes(before, after):
@@ -45,7 +47,7 @@ def test_field_check_tells_breaking_changes_from_additions(before_fields, after_
 
 
 @pytest.mark.parametrize("application", ["api", "ports"])
-def test_routes_of_earlier_versions_still_exist(before, today, application):
+def test_routes_of_the_previous_release_still_exist(before, today, application):
     # FastAPI answers HEAD with the route for GET, without listing it.
     implied = {route.replace("GET ", "HEAD ", 1) for route in today[application]}
     assert set(before[application]) <= {*today[application], *implied}

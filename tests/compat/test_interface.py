@@ -1,27 +1,22 @@
-"""The documented names, arguments, flags, schemas and loggers of earlier versions still exist.
+"""The names, arguments, flags, schemas and loggers that the previous release has documented still exist.
 
-The `interface_v*.json` files record the interface at each commit in `versions.FORMATS`. `collect.py` collects
-the current interface in a separate process. Moved names may emit a DeprecationWarning, and additions are
+`collect.py` has recorded them, and describes the current interface in a separate process. Additions are
 allowed.
 """
 
 import importlib.util
 import json
 import os
-import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-from versions import FORMATS
-
-from wetware.raft.node import Options
+from versions import PREVIOUS_RELEASE, ROOT
 
 HERE = Path(__file__).parent
-ROOT = HERE.parents[1]
-FILES = {version: HERE / f"interface_v{version}.json" for version in FORMATS}
-BEFORE = {version: json.loads(path.read_text(encoding="utf-8")) for version, path in FILES.items()}
+RECORD = HERE / f"interface_v{PREVIOUS_RELEASE}.json"
+BEFORE = json.loads(RECORD.read_text(encoding="utf-8"))
 POSITIONAL, NAMED, REST = "positional", "named", "rest"
 FRAMEWORKS = {
     "wetware.agents.langchain": "langchain_core",
@@ -31,23 +26,11 @@ FRAMEWORKS = {
 UNAVAILABLE = {module for module, package in FRAMEWORKS.items() if importlib.util.find_spec(package) is None}
 
 
-def forget_options_that_always_raised(names):
-    """Format 6 declared the options of a single run for sessions too, but refused them with `LocalError`."""
-    session = names["wetware.agents.async_session"]["AsyncSession"]
-    for option in "stdin", "on_output", "shell", "cwd":
-        del names["wetware.sandbox.interpreter"]["InterpreterSpec"]["members"][option]
-        del names["wetware.agents.options"]["SessionSpec"]["members"][option]
-        session["call"] = session["call"].replace(f" {option}=,", "")
-
-
-forget_options_that_always_raised(BEFORE[6]["names"])
-
-
 @pytest.fixture(scope="module")
 def today():
-    """Provide the current description of all names that the files list."""
+    """Provide the current description of all names that the record lists."""
     told = subprocess.run(
-        [sys.executable, str(HERE / "collect.py"), str(ROOT), "--like", *map(str, FILES.values())],
+        [sys.executable, str(HERE / "collect.py"), str(ROOT), "--like", str(RECORD)],
         env={name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
         capture_output=True,
         timeout=120,
@@ -78,9 +61,7 @@ def lost_arguments(before, after):
     """Describe the ways in which calls written for one signature would fail with another."""
     if before is None or after is None:
         return []
-    # A renamed keyword is compared under its name in the earlier version.
-    old = parameters(re.sub(r"\w+>", "", before))
-    new = parameters(re.sub(r"(\w+)>(\w+)", lambda names: names[1] if names[1] in old else names[2], after))
+    old, new = parameters(before), parameters(after)
     lost = []
     for name, (how, optional) in old.items():
         if name not in new:
@@ -99,9 +80,6 @@ def lost_arguments(before, after):
 def test_signature_check_detects_removed_arguments():
     assert lost_arguments("a, b=, *, c, d=", "a, b=, new=, *, d=, c, e=") == []
     assert lost_arguments("a, *, c=", "a, c=") == []
-    assert lost_arguments("a, *, c=", "a>x, *, c>y=") == []
-    assert lost_arguments("a>x", "a>x") == []
-    assert lost_arguments("*, c=", "*, b>y=") == ["it takes no 'c'"]
     assert lost_arguments("a, b", "a, *, b") == ["'b' is no longer positional"]
     assert lost_arguments("a, b=", "a, b") == ["'b' has to be given"]
     assert lost_arguments("a, b", "b, a") == ["its arguments have another order: b, a"]
@@ -159,68 +137,30 @@ def lost_of_name(before, after):
     return lost
 
 
-def everything(part):
-    """Return each (version, item) pair for one part of the interface."""
-    return [(version, one) for version, before in BEFORE.items() for one in before[part]]
-
-
-@pytest.fixture(params=BEFORE)
-def before(request):
-    """Provide the recorded interface of an earlier version."""
-    return BEFORE[request.param]
-
-
 def test_documented_modules_can_be_imported(today):
     lost = [f"{name}: {why}" for name, why in today["modules"].items() if why and name not in UNAVAILABLE]
     assert not lost, "\n".join(lost)
-    assert today["modules"].keys() == {module for _, module in everything("names")}
+    assert today["modules"].keys() == BEFORE["names"].keys()
 
 
 @pytest.mark.slow
-def test_moved_module_warns_with_its_new_location():
-    """The warning points to the importing line."""
-    done = subprocess.run(
-        [sys.executable, "-W", "always", "-c", "\nimport wetware.services.remote"],
-        env={**os.environ, "PYTHONPATH": str(ROOT / "src")},
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=True,
-    )
-    assert done.stderr.startswith(
-        "<string>:2: DeprecationWarning: wetware.services.remote has moved: import "
-    )
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("version", "module"),
-    [
-        pytest.param(*pair, marks=pytest.mark.slow if pair[1] in FRAMEWORKS else ())
-        for pair in everything("names")
-    ],
-)
-def test_names_documented_in_earlier_versions_still_work(today, version, module):
+@pytest.mark.parametrize("module", BEFORE["names"])
+def test_documented_names_keep_their_members_and_arguments(today, module):
     if module in UNAVAILABLE:
         pytest.skip(f"needs {FRAMEWORKS[module]}, which `make.py integration` installs")
     lost = [
         f"{module}.{name}: {one}"
-        for name, was in BEFORE[version]["names"][module].items()
-        if name != "TypedDict"  # a re-export, whose signature depends on the version of Python
+        for name, was in BEFORE["names"][module].items()
         for one in lost_of_name(was, today["names"][module][name])
     ]
     assert not lost, "\n".join(lost)
 
 
-def test_renamed_setting_is_accepted():
-    assert [Options(spares=value).spares for value in (True, False)] == [True, False]
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize(("version", "command"), everything("commands"))
-def test_commands_accept_all_earlier_options(today, version, command):
+@pytest.mark.parametrize("command", BEFORE["commands"])
+def test_commands_accept_all_earlier_options(today, command):
     assert command in today["commands"], f"there is no `{command}`"
-    before, now = BEFORE[version]["commands"][command], today["commands"][command]
+    before, now = BEFORE["commands"][command], today["commands"][command]
     lost = []
     for name, was in before["options"].items():
         found = now["options"].get(name)
@@ -243,23 +183,23 @@ def test_commands_accept_all_earlier_options(today, version, command):
     assert not lost, "\n".join(lost)
 
 
-def test_exit_codes_keep_their_meanings(today, before):
-    for number, meaning in before["exit codes"]["ww"].items():
+def test_exit_codes_keep_their_meanings(today):
+    for number, meaning in BEFORE["exit codes"]["ww"].items():
         now = today["exit codes"]["ww"].get(number, "nothing")
         assert now.partition(":")[0] == meaning.partition(":")[0], (
             f"exit code {number} was {meaning}, and is {now}"
         )
 
 
-def test_exit_reasons_keep_their_codes_and_json(today, before):
-    for was, now in zip(before["exit codes"]["ends"], today["exit codes"]["ends"], strict=True):
+def test_exit_reasons_keep_their_codes_and_json(today):
+    for was, now in zip(BEFORE["exit codes"]["ends"], today["exit codes"]["ends"], strict=True):
         assert (was["wait"], was["exit"]) == (now["wait"], now["exit"]), was["json"]
         assert was["json"].items() <= now["json"].items()
 
 
-def test_ids_names_and_offsets_in_the_schemas_are_unchanged_since_earlier_versions(today, before):
+def test_ids_names_and_offsets_in_the_schemas_are_unchanged_since_earlier_versions(today):
     lost = []
-    for number, was in before["schemas"].items():
+    for number, was in BEFORE["schemas"].items():
         now = today["schemas"].get(number)
         if now is None:
             lost.append(f"{was['name']} ({number}) is not there")
@@ -272,22 +212,11 @@ def test_ids_names_and_offsets_in_the_schemas_are_unchanged_since_earlier_versio
     assert not lost, "\n".join(lost)
 
 
-def test_go_sdk_keeps_all_earlier_declarations(today, before):
-    lost = [line for line in before["go"] if line not in today["go"]]
+def test_go_sdk_keeps_all_earlier_declarations(today):
+    lost = [line for line in BEFORE["go"] if line not in today["go"]]
     assert not lost, "sdk/go no longer has\n" + "\n".join(lost)
 
 
-SILENT_LOGGERS = {
-    "wetware.wasm.file_threads",
-    "wetware.wasm.files.host_locks",
-    "wetware.wasm.files.nested_grants",
-}
-"""These only warned of what plain modules could do before they used the file store."""
-
-
-@pytest.mark.parametrize("version", [version for version in FORMATS if version >= 13])
-def test_loggers_keep_their_names(today, version):
-    lost = sorted(set(BEFORE[version]["loggers"]) - set(today["loggers"]) - SILENT_LOGGERS)
-    assert not lost, (
-        f"nothing logs as {', '.join(lost)}: a moved module must pass its former name to getLogger"
-    )
+@pytest.mark.parametrize("name", BEFORE["loggers"])
+def test_documented_logger_is_still_used(today, name):
+    assert name in today["loggers"]

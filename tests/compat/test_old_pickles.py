@@ -10,6 +10,9 @@ from versions import FORMATS, ROOT, environment, recorded, run_program
 
 pytestmark = pytest.mark.slow
 
+DELETED = {"wetware.base.renamed.renamed_settings"}
+"""A decorator that was recorded like every exported function. No program has a reason to store it."""
+
 
 @pytest.mark.parametrize("version", [version for version in FORMATS if version >= 13])
 def test_pickles_of_an_earlier_version_load_with_their_attributes_and_without_a_warning(version, tmp_path):
@@ -19,6 +22,6 @@ def test_pickles_of_an_earlier_version_load_with_their_attributes_and_without_a_
     changed = [
         f"{label} was {facts}, and is {loaded[label]}"
         for label, (_, facts) in json.loads(path.read_text(encoding="utf-8")).items()
-        if not facts.items() <= loaded[label].items()
+        if label not in DELETED and not facts.items() <= loaded[label].items()
     ]
     assert not changed, "\n".join(["list each moved module in wetware/_moved.py", *changed])

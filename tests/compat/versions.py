@@ -41,11 +41,12 @@ FORMATS = {
     11: "cbd02977",
     12: "b772ed28",
     13: "407f11b1",
+    14: "3435d6222",
 }
-RELEASES = [13, 12, 11]
-"""The formats of 0.4.0, 0.3.0 and 0.2.0, whose code runs in the tests of every change."""
-PREVIOUS_RELEASE = 13
-"""The only format whose nodes can run in a cluster with current ones."""
+RELEASES = [14, 13]
+"""The formats of 0.5.0 and 0.4.0, whose saved interpreters are resumed in the tests of every change."""
+PREVIOUS_RELEASE = 14
+"""The only format whose nodes, clients and documented programs must work with the current code."""
 WORK_FORMATS = [version for version in FORMATS if version >= 4]
 """The formats that have jobs, services, durable functions and secrets."""
 GATEWAY_FORMATS = [version for version in FORMATS if version >= 6]
@@ -162,6 +163,12 @@ def recorded(version):
     return place
 
 
+def options_in(content):
+    """Return the options in a stored record of work, with or without the version that it needs."""
+    stored = json.loads(content)
+    return {name: stored.get("record", stored).get(name) for name in ("spec", "where", "volumes")}
+
+
 def restore(written, target):
     """Copy the data in a folder from `recorded`, with its modes and empty directories."""
     for name, mode in json.loads((written / "modes.json").read_text(encoding="utf-8")).items():
@@ -233,6 +240,16 @@ def run_program(env, name, *arguments):
             timeout=10 * TIMEOUT_SECONDS,
             check=False,
         )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def run_source(env, source, *arguments):
+    """Run Python source, such as a client of an earlier version; return its stdout."""
+    command = [sys.executable, "-P", "-c", source, *map(str, arguments)]
+    done = subprocess.run(
+        command, env=env, capture_output=True, text=True, timeout=10 * TIMEOUT_SECONDS, check=False
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
