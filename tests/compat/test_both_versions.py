@@ -1,7 +1,4 @@
-"""Clients of every version use a cluster of the previous and the current release; Raft members mix freely.
-
-The fixture `trees` provides each version in `versions.FORMATS`.
-"""
+"""Clients, nodes and Raft members of the previous release work with current ones."""
 
 import asyncio
 import contextlib
@@ -14,15 +11,12 @@ import pytest
 from node_fleet import SLEEP
 from store_voters import until_three_vote
 from versions import (
-    LATEST_FIRST,
     PREVIOUS_RELEASE,
     ROOT,
     TIMEOUT_SECONDS,
     NodeProcess,
     checkout_or_skip,
     environment,
-    formats,
-    python_path,
     ww,
 )
 
@@ -38,11 +32,10 @@ PROGRAMS = Path(__file__).parent / "programs"
 HELLO, SPIN = ROOT / "examples" / "hello.wat", ROOT / "examples" / "spin.wat"
 
 
-# The previous release is a node in every case, and other files test its clients and its Raft members.
-@pytest.fixture(scope="module", params=formats(always=[11]))
-def trees(request):
-    """Provide the source trees of an earlier version and the current one."""
-    return {"before": checkout_or_skip(request.param), "today": ROOT}
+@pytest.fixture(scope="module")
+def trees():
+    """Provide the source trees of the previous release and the current one."""
+    return {"before": checkout_or_skip(PREVIOUS_RELEASE), "today": ROOT}
 
 
 @pytest.fixture(scope="module")
@@ -57,8 +50,7 @@ def cluster(trees, tmp_path_factory):
     alone = ["--listen", "127.0.0.1:0", "--no-multicast"]
     with contextlib.ExitStack() as stack:
         nodes = {}
-        for name, tree in (("before", checkout_or_skip(PREVIOUS_RELEASE)), ("today", ROOT)):
-            env = users[name] | {"PYTHONPATH": python_path(tree)}
+        for name, env in users.items():
             known = [word for node in nodes.values() for word in ("--peer", node.address)]
             nodes[name] = stack.enter_context(NodeProcess(env, *alone, "--meta", f"name={name}", *known))
         nodes["before"].event("joined", peer=nodes["today"].peer)
@@ -102,7 +94,6 @@ def keys_of(value):
     return {*value, *inside}
 
 
-@pytest.mark.parametrize("trees", LATEST_FIRST, indirect=True)
 def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
     """Runs each command of each version against the same cluster."""
     users, nodes = cluster
@@ -128,7 +119,7 @@ def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("user", ["before", "today"])
-def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(trees, cluster, user):
+def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(cluster, user):
     users, nodes = cluster
     addresses = [node.address for node in nodes.values()]
     done = subprocess.run(
@@ -148,8 +139,7 @@ def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(trees, c
 
 
 @pytest.mark.nightly
-def test_store_survives_restarting_nodes_with_the_other_version(tmp_path):
-    trees = {"before": checkout_or_skip(PREVIOUS_RELEASE), "today": ROOT}
+def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path):
     env = {name: environment(tree, tmp_path) for name, tree in trees.items()}
     versions = dict(enumerate(("before", "today", "before")))
     with contextlib.ExitStack() as stack:
@@ -181,7 +171,7 @@ def test_store_survives_restarting_nodes_with_the_other_version(tmp_path):
 
 
 async def all_vote(folder, address):
-    """Wait until three nodes are voters, and each has applied the log. Only a current node reports this."""
+    """Wait until three nodes are voters, and each has applied the log."""
     async with (
         asyncio.timeout(TIMEOUT_SECONDS),
         connect([address], runtime=RuntimeDirectory(folder / "run")) as client,

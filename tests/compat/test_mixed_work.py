@@ -17,12 +17,9 @@ from versions import (
     checkout_or_skip,
     client_of,
     environment,
-    formats,
     run_program,
     ww,
 )
-
-from wetware.errors import WetwareError
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
@@ -124,29 +121,22 @@ def test_service_moves_between_old_and_new_nodes(client, tmp_path):
         assert "worker/" not in f"{events}{old.errors()}{new.errors()}"
 
 
-@pytest.mark.parametrize("version", formats(first=4, last=5))
-async def test_isolation_cannot_be_required_while_an_old_node_could_claim_the_work(version, tmp_path):
-    old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
-    policy, open_to_all = tmp_path / "policy.toml", '[login]\npolicy = "allow"\ngrant = "all"\n'
-    policy.write_text(open_to_all)
+@pytest.mark.parametrize("entry", ["old", "new"])
+async def test_work_of_an_isolated_account_is_accepted_and_runs_in_a_mixed_cluster(entry, tmp_path):
+    """A node of 0.5.0 refuses such work unless every member announces that it enforces isolation."""
+    old_env, new_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path), environment(ROOT, tmp_path)
+    (policy := tmp_path / "policy.toml").write_text(
+        '[login]\npolicy = "allow"\ngrant = "all"\nisolation = "process"\n'
+    )
     ww(new_env, "whoami", "--id")
-    with NodeProcess(new_env, *LOOPBACK, "--data", tmp_path / "data", "--policy", policy) as new:
-        with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as old:
-            new.event("joined", peer=old.peer)
-            policy.write_text(f'{open_to_all}isolation = "process"\n')
-            while "keeping the previous policy" not in (warning := new.event("warning")["message"]):
-                new.events.remove(new.event("warning"))
-            assert old.peer in warning
-            assert old.stop() == 0
-        new.event("policy")  # without another change of the file
-
-        # An old node does not start with this policy. If it joins with another one, it gets no new work.
-        ww(old_env, "start", *LOOPBACK, "--policy", policy, code=1)
-        with NodeProcess(old_env, *LOOPBACK, "--blobs", tmp_path / "blobs") as late:
-            new.event("joined", peer=late.peer)
-            while f"without it: {late.peer}" not in new.event("warning")["message"]:
-                new.events.remove(new.event("warning"))
-            async with client_of(new, tmp_path) as client:
-                jobs = await (await client.at(new.peer)).jobs("mixed")
-                with pytest.raises(WetwareError, match=f"too old to enforce it.*{late.peer}"):
-                    await jobs.use("1")
+    words = *LOOPBACK, "--policy", policy
+    with (
+        NodeProcess(old_env, *words, "--data", tmp_path / "data") as old,
+        NodeProcess(new_env, *words, "--blobs", tmp_path / "blobs") as new,
+    ):
+        old.event("joined", peer=new.peer)
+        new.event("joined", peer=old.peer)
+        async with client_of({"old": old, "new": new}[entry], tmp_path) as client:
+            await (jobs := await client.jobs("isolated")).use(ROOT / "examples" / "hello.wat")
+            await jobs.add(["a"])
+            assert (await jobs.result("a", wait="10m")).stdout == "hello, world\n"

@@ -1,6 +1,6 @@
-"""The documented programs, examples and `ww new` projects of earlier versions still work.
+"""The documented programs, examples and `ww new` projects of the previous release still work.
 
-They are read from checkouts of the commits in `versions.FORMATS`, and run with the current code.
+They are read from a checkout of that release, and run with the current code.
 """
 
 import importlib.util
@@ -11,19 +11,17 @@ import sys
 from pathlib import Path
 
 import pytest
-from versions import LATEST_FIRST, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, formats, ww
+from versions import PREVIOUS_RELEASE, ROOT, START, TIMEOUT_SECONDS, checkout_or_skip, environment, ww
 
 pytestmark = pytest.mark.slow
 RUNNABLE = re.compile(r"^```(python|sh) run\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-QUIET = ["-W", "error", "-W", "ignore::DeprecationWarning"]
-"""Moved names may emit deprecation warnings. Any other warning is an error."""
 OFFLINE = ("dial tcp", "lookup ", "module lookup disabled")
 
 
-@pytest.fixture(scope="module", params=formats(always=[11]))
-def before(request):
-    """Provide the checkout of an earlier version."""
-    return checkout_or_skip(request.param)
+@pytest.fixture(scope="module")
+def before():
+    """Provide the checkout of the previous release."""
+    return checkout_or_skip(PREVIOUS_RELEASE)
 
 
 @pytest.fixture
@@ -60,16 +58,15 @@ def documented_programs(tree: Path) -> list[tuple[str, str]]:
     return [block for text in texts for block in RUNNABLE.findall(text)]
 
 
-@pytest.mark.parametrize("before", LATEST_FIRST, indirect=True)
 @pytest.mark.parametrize("blocks", ["changed", pytest.param("all", marks=pytest.mark.nightly)])
-def test_programs_documented_in_earlier_versions_still_run(before, run, blocks):
+def test_programs_documented_in_the_previous_release_still_run(before, run, blocks):
     found = documented_programs(before)
     assert {"python", "sh"} == {language for language, _ in found}
     if blocks == "changed":  # `tests/manual` runs the others, but with the current `examples/`
         current = documented_programs(ROOT)
         found = [block for block in found if block not in current or "examples/" in block[1]]
     for language, code in found:
-        run(*([sys.executable, *QUIET] if language == "python" else ["sh", "-eu"]), "-c", code)
+        run(*([sys.executable, "-W", "error"] if language == "python" else ["sh", "-eu"]), "-c", code)
 
 
 @pytest.mark.parametrize(
@@ -85,11 +82,9 @@ def test_programs_documented_in_earlier_versions_still_run(before, run, blocks):
     ],
     ids=lambda words: words[0],
 )
-def test_examples_of_earlier_versions_still_run(before, run, words):
+def test_examples_of_the_previous_release_still_run(before, run, words):
     if importlib.util.find_spec("componentize_py") is None:
         pytest.skip("some examples need Python guests: pip install componentize-py")
-    if not (before / "examples" / words[0]).exists():
-        pytest.skip("the earlier version has no such example")
     run(sys.executable, before / "examples" / words[0], *words[1:])
 
 
@@ -100,7 +95,7 @@ def test_old_python_supervisor_example_runs(run):
 
 
 @pytest.mark.parametrize("language", ["python", "c", pytest.param("go", marks=pytest.mark.nightly)])
-def test_projects_created_by_earlier_versions_still_build_and_pass_their_tests(
+def test_projects_created_by_the_previous_release_still_build_and_pass_their_tests(
     before, run, tmp_path, language
 ):
     ww(environment(before, tmp_path), "new", language, tmp_path / "greeter")

@@ -67,26 +67,9 @@ async def test_session_of_an_earlier_version_resumes_with_its_open_files(version
                 assert (await python.run(READ)).value == ["12", "12", "2", b"n", 3]
 
 
-@pytest.mark.parametrize("version", [PREVIOUS_RELEASE, 12])
-def test_earlier_release_resumes_a_current_session_with_its_open_files(version, tmp_path):
-    """The host of 0.3.0 has no `memory-call`, so the interpreter must make the ordinary calls there."""
-    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(version)))
+def test_previous_release_resumes_a_current_session_with_its_open_files(tmp_path):
+    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(PREVIOUS_RELEASE)))
     subprocess.run([sys.executable, "-c", SAVE, OPEN + "\n".join(WRITES).format(1)], env=new, check=True)
     check = "assert open('text').read() == open('raw').read() == '12' and 'db' in os.listdir()"
     source = "\n".join([*WRITES, check]).format(2)
     subprocess.run([sys.executable, "-c", SAVE, source], env=old, check=True)
-
-
-@pytest.mark.parametrize("version", [PREVIOUS_RELEASE, 12])
-def test_current_session_connects_to_its_listener_on_an_earlier_release(version, tmp_path):
-    """The host of 0.3.0 cannot put a descriptor into the listener's process."""
-    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(version)))
-    source = """
-from multiprocessing.connection import Client, Listener
-with Listener() as listener, Client(listener.address) as client:
-    client.send('tea')
-    with listener.accept() as connection:
-        assert connection.recv() == 'tea'
-"""
-    for env in new, old:
-        subprocess.run([sys.executable, "-c", SAVE, source], env=env, check=True)

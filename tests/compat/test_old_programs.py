@@ -1,19 +1,18 @@
 """Programs built with earlier versions still run, as do their generated schema modules.
 
-`make_data.py` built them from the sources in `programs`. Programs too large to commit are built from a
-checkout in the slow suite (`test_old_documents.py`).
+`make_data.py` built them from the sources in `programs`. Those of the previous release that are too large to
+commit are built from a checkout (`test_old_documents.py`).
 """
 
 import importlib.util
 import os
-import re
 import subprocess
 import sys
 import zipimport
 from pathlib import Path
 
 import pytest
-from versions import FORMATS, ROOT, recorded
+from versions import FORMATS, PREVIOUS_RELEASE, ROOT, recorded
 
 from wetware import Node
 
@@ -71,17 +70,7 @@ def test_old_generated_module_reads_its_old_messages(written, shapes):
     check_shape(written, shapes)
 
 
-HELPER = re.compile("_Capabilities$|Params_Pipeline$")
-"""Classes that only other generated classes derived from."""
-
-
-def _is_empty(was):
-    """Return whether a class stood for the empty parameters or results of a method."""
-    if not isinstance(was, type) or not re.search("(Params|Results)(_Builder|_Promise)?$", was.__name__):
-        return False
-    return getattr(getattr(was, "_results", was), "_size", None) == (0, 0)
-
-
+@pytest.mark.parametrize("written", [PREVIOUS_RELEASE], indirect=True)
 def test_regenerated_module_keeps_its_names_and_reads_old_messages(written, shapes, tmp_path, monkeypatch):
     command = [sys.executable, "-m", "wetware.capnp.generate", "-o", tmp_path, SCHEMA]
     subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT / "src")}, timeout=60, check=True)
@@ -90,7 +79,7 @@ def test_regenerated_module_keeps_its_names_and_reads_old_messages(written, shap
     monkeypatch.setitem(sys.modules, "shapes_today", today)
     spec.loader.exec_module(today)
     for name, was in vars(shapes).items():
-        if name.startswith("_") or HELPER.search(name) or _is_empty(was):
+        if name.startswith("_"):
             continue
         assert hasattr(today, name), f"the generator writes no {name}"
         lost = {member for member in dir(was) if not member.startswith("_")} - set(dir(getattr(today, name)))

@@ -78,7 +78,7 @@ async def test_old_functions_can_be_retried_and_restarted(tmp_path):
             await functions.start("def f(n): return n or continue_as_new(2)", 0, name="next", dirs=dirs)
             names += ["timed", "next"]
 
-            assert len(listed_by_old()) == 4
+            assert sorted([each.name async for each in functions.states()]) == sorted(names)
             with NodeProcess(new, *LOOPBACK, *volume, "--blobs", tmp_path / "new"):
                 assert [(await functions.wait(name)).value for name in names] == [-10, 3, 1, 2]
             shown = json.loads(await command(new, "function", "show", "retried", "--json"))

@@ -1,4 +1,4 @@
-"""The options of kept sandboxes in a data directory that an earlier and the current version open in turn."""
+"""The options of kept sandboxes that earlier versions have stored keep their meaning."""
 
 import pytest
 from versions import (
@@ -8,48 +8,40 @@ from versions import (
     checkout_or_skip,
     client_of,
     environment,
-    formats,
+    run_source,
     ww,
 )
 
-from wetware.errors import WetwareError
+from wetware.errors import LocalError
+from wetware.kept.records import SandboxOptions
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 TEMPLATE = 'accounts = "all"\nisolation = "shared"\nenv = { MODE = "template" }\n'
 PRINT_MODE = ["python", "-c", "import os; print(os.environ['MODE'], end='')"]
+CREATE = """
+import asyncio, wetware
+async def main():
+    async with wetware.connect() as client:
+        print((await (await client.reached()).sandboxes.create(env={"MODE": "client"})).id)
+asyncio.run(main())
+"""
+FORK = """
+import asyncio, sys, wetware
+async def main():
+    async with wetware.connect() as client:
+        box = (await client.reached()).sandboxes[sys.argv[1]]
+        await box.set_timeout("1h")  # rewrites the record
+        print((await box.fork()).id)
+asyncio.run(main())
+"""
 
 
-@pytest.mark.parametrize("version", formats(first=9, last=9))
-async def test_old_node_cannot_start_a_sandbox_without_internet(version, tmp_path):
-    old_env, new_env = environment(checkout_or_skip(version), tmp_path), environment(ROOT, tmp_path)
-    words, env = ["--data", tmp_path / "node", *LOOPBACK], {"MODE": "client"}
-    (template := tmp_path / "template.toml").write_text(TEMPLATE)
-    with NodeProcess(new_env, *words) as node:
-        ww(new_env, "template", "set", "default", template)
-        async with client_of(node, tmp_path) as client:
-            sandboxes = (await client.reached()).sandboxes
-            offline = await sandboxes.create(internet=False, env=env)
-            await sandboxes[offline.id].files.write("f", "kept")
-        assert node.stop() == 0
-
-    with NodeProcess(old_env, *words) as node:
-        async with client_of(node, tmp_path) as client:
-            sandboxes = (await client.reached()).sandboxes
-            box = sandboxes[offline.id]
-            await box.set_timeout("1h")  # the old node rewrites the record
-            for request in box.run("1"), box.files.read("f"), box.fork(), sandboxes.create(internet=False):
-                with pytest.raises(WetwareError, match="without internet, which needs a newer node"):
-                    await request
-        assert node.stop() == 0
-
-    with NodeProcess(new_env, *words) as node:
-        async with client_of(node, tmp_path) as client:
-            sandboxes = (await client.reached()).sandboxes
-            box = sandboxes[offline.id]
-            assert (await box.files.read("f"), (await box.info()).internet) == (b"kept", False)
-            assert (await box.commands.run(PRINT_MODE)).stdout == "client"
-        assert node.stop() == 0
+def test_true_as_a_duration_is_valid_only_in_a_stored_sandbox():
+    options = SandboxOptions.decode(b'{"idle":true}')
+    options._check_values()
+    with pytest.raises(LocalError, match="invalid idle"):
+        options.checked()
 
 
 @pytest.mark.nightly  # it builds the interpreter of format 9
@@ -58,31 +50,29 @@ async def test_template_still_overrides_the_variables_of_a_sandbox_of_format_9(t
     (template := tmp_path / "template.toml").write_text(TEMPLATE)
     with NodeProcess(old_env, *words) as node:
         ww(old_env, "template", "set", "default", template)
-        async with client_of(node, tmp_path) as client:
-            earlier = await (await client.reached()).sandboxes.create(env={"MODE": "client"})
+        earlier = run_source(old_env, CREATE).strip()
         assert node.stop() == 0
 
     with NodeProcess(environment(ROOT, tmp_path), *words) as node:
         async with client_of(node, tmp_path) as client:
-            box = (await client.reached()).sandboxes[earlier.id]
+            box = (await client.reached()).sandboxes[earlier]
             assert (await box.commands.run(PRINT_MODE)).stdout == "template"
         assert node.stop() == 0
 
 
-async def test_format_11_preserves_a_key_and_its_fork_does_not_show_it(tmp_path):
-    old_env, new_env = environment(checkout_or_skip(11), tmp_path), environment(ROOT, tmp_path)
+@pytest.mark.nightly  # it builds the interpreters of formats 11 and 12
+async def test_fork_that_format_11_has_made_does_not_show_the_key_of_its_original(tmp_path):
+    env_11, env_12 = (environment(checkout_or_skip(version), tmp_path) for version in (11, 12))
     words = ["--data", tmp_path / "node", *LOOPBACK]
-    ww(old_env, "run", "-", stdin=b"pass")  # builds its interpreter
-    with NodeProcess(new_env, *words) as node:
-        sandbox = ww(new_env, "sandbox", "create", "--key", "ada").strip()
+    for env in env_11, env_12:
+        ww(env, "run", "-", stdin=b"pass")  # builds its interpreter
+    with NodeProcess(env_12, *words) as node:
+        sandbox = ww(env_12, "sandbox", "create", "--key", "ada").strip()
         assert node.stop() == 0
-    with NodeProcess(old_env, *words) as node:
-        async with client_of(node, tmp_path) as client:
-            box = (await client.reached()).sandboxes[sandbox]
-            await box.set_timeout("1h")  # rewrites the record
-            fork = await box.fork()
+    with NodeProcess(env_11, *words) as node:
+        fork = run_source(env_11, FORK, sandbox).strip()
         assert node.stop() == 0
-    with NodeProcess(new_env, *words) as node:
+    with NodeProcess(environment(ROOT, tmp_path), *words) as node:
         async with client_of(node, tmp_path) as client:
             listed = await (await client.reached()).sandboxes.list()
-    assert {each.id: each.key for each in listed} == {sandbox: "ada", fork.id: ""}
+    assert {each.id: each.key for each in listed} == {sandbox: "ada", fork: ""}

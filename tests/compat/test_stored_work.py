@@ -89,7 +89,7 @@ async def test_a_stored_service_restarts_with_its_secret(written, expected, tmp_
             # The stored record may still say "ready" for the run that ended with the old node.
             async with contextlib.aclosing(service.states()) as states:
                 async for state in states:
-                    [replica] = state.copies
+                    [replica] = state.replicas
                     assert replica.state != "failing", replica
                     if replica.state == "ready" and replica.fence > expected["fence"]:
                         break

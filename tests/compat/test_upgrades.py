@@ -23,11 +23,42 @@ from versions import (
     run_program,
     ww,
 )
-from waiting import block_until
+from waiting import block_until, until
 
 from wetware.errors import BrokenError, OutcomeUnknownError
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+TALLY = """
+class Tally:
+    def __init__(self):
+        self.added, self.received = [], []
+
+    def add(self, number):
+        from wetware.guest import keyed
+
+        self.added.append(number)
+        keyed.send(self.receive, number)
+
+    def receive(self, number):
+        self.received.append(number)
+
+    def contents(self):
+        return self.added, self.received
+"""
+RESPONDER = """
+import asyncio
+from wetware.guest import granted
+
+async def main():
+    state = granted("state")
+    while True:
+        if ping := await state.get("ping"):
+            await state.put("pong", ping["value"])
+        await asyncio.sleep(0.2)
+
+asyncio.run(main())
+"""
 
 
 @pytest.fixture
@@ -80,7 +111,7 @@ async def check_old_work(client, addresses, sandboxes):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("version", [12, 11, 6])
+@pytest.mark.parametrize("version", [13, 12, 11, 6])
 async def test_stopped_outdated_cluster_starts_with_all_its_work_and_sandboxes(version, start, tmp_path):
     _, written = start_old_cluster(version, start, tmp_path)
     ww(environment(ROOT, tmp_path), "stop", "--all")
@@ -92,10 +123,16 @@ async def test_stopped_outdated_cluster_starts_with_all_its_work_and_sandboxes(v
 
 async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
     nodes, written = start_old_cluster(PREVIOUS_RELEASE, start, tmp_path)
+    (tmp_path / "tally.py").write_text(TALLY)
+    (tmp_path / "responder.py").write_text(RESPONDER)
+    old_env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    ww(old_env, "actor", "register", f"{tmp_path / 'tally.py'}:Tally")
     async with client_of(nodes[0], tmp_path) as client:
         jobs, box = await client.jobs("load"), (await (await client.reached()).sandboxes.create("small")).id
         await jobs.use("2 * item", max_attempts=10)
         await client.functions.register("async def echo(n): return [n, await expect()]")
+        tally, state = client.actors["Tally"]["load"], {"state": client.store.narrowed("responder/")}
+        await (await client.service("responder")).run(tmp_path / "responder.py", capabilities=state)
 
         async def run_in_sandbox(source):
             sandbox = (await client.reached()).sandboxes[box]
@@ -107,9 +144,20 @@ async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
             if await run_in_sandbox(f"seen.add({number}); True") is None:
                 raise BrokenError("the stop has interrupted the snippet")
 
+        async def ping_service(number):
+            await client.store.put("responder/ping", str(number))
+            await until(
+                lambda: client.store.get("responder/pong"),
+                lambda pong: pong is not None and int(pong.value) == number,
+                seconds=10 * TIMEOUT_SECONDS,
+            )
+
         requests = {
             "keys": lambda number: client.store.put(f"load/{number}", str(number)),
             "jobs": lambda number: jobs.add({str(number): number}),
+            "functions": lambda number: client.functions.start("double", number, name=f"double{number}"),
+            "actor": tally.add,
+            "service": ping_service,
             "variables": remember,
         }
         acknowledged = {kind: set() for kind in requests}
@@ -121,7 +169,7 @@ async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
                 with contextlib.suppress(BrokenError, OutcomeUnknownError):  # not acknowledged
                     await requests[kind](number)
                     acknowledged[kind].add(number)
-                await asyncio.sleep(0.1)
+                await asyncio.sleep(0.5)
 
         async def progress():
             for numbers in acknowledged.values():
@@ -147,6 +195,11 @@ async def test_rolling_upgrade_under_load_loses_nothing(start, tmp_path):
         assert {int(item.value) async for item in client.store.items("load/")} >= acknowledged["keys"]
         assert {done.value async for done in jobs.results()} >= {2 * each for each in acknowledged["jobs"]}
         assert set(await run_in_sandbox("list(seen)")) >= acknowledged["variables"]
+        for number in acknowledged["functions"]:
+            assert (await client.functions.wait(f"double{number}")).value == 2 * number
+        added, _ = await until(tally.contents, lambda both: both[0] == both[1], seconds=10 * TIMEOUT_SECONDS)
+        assert len(added) == len(set(added))
+        assert set(added) >= acknowledged["actor"]
         for number in range(3):
             await client.functions.answer(f"echo{number}/1", "go")
             assert (await client.functions.wait(f"echo{number}")).value == [number, "go"]

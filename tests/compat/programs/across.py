@@ -1,4 +1,4 @@
-"""What a client does with processes and topics of two nodes; its imports are those of format 1.
+"""What a client does with processes and topics of two nodes, with the previous release or the current code.
 
     python across.py ADDRESS ADDRESS PROGRAM
 
@@ -9,9 +9,8 @@ import asyncio
 import itertools
 import sys
 
-from wetware.services.client import connect
-from wetware.services.remote import RemoteNode
-from wetware.services.topic import join, router_of
+from wetware import RemoteNode, connect
+from wetware.services.pubsub.topic import join, router_of
 
 ONLY = b"""(module (memory 1) (data (i32.const 0) "%s")
     (func (export "_start") (loop $again (br $again))))"""

@@ -1,4 +1,4 @@
-"""Uses each of the host's ways to control a guest, with names that 0.2.0 has too."""
+"""Uses each of the host's ways to control a guest, with names that the previous release has too."""
 
 import asyncio
 import json
@@ -36,3 +36,4 @@ async def main():
 
 
 asyncio.run(main())
+print("done")

@@ -7,7 +7,6 @@ import sys
 import wetware
 from wetware.capnp import FailedError, OverloadedError
 from wetware.kept.records import ID_LENGTH, NoSandboxError
-from wetware.wasm.loading.loader import NotRunnableError
 
 LARGE = b'(module (memory (export "memory") 64) (func (export "_start")))'
 
@@ -20,7 +19,7 @@ async def main():
             (FailedError, lambda: node.spawn(b"\0asm broken")),
             (OverloadedError, lambda: node.spawn(LARGE, limits=wetware.Limits(memory="1MiB"))),
             (NoSandboxError, node.sandboxes["a" * ID_LENGTH].info),
-            (NotRunnableError, lambda: node.prepare(imports=["absent"])),
+            (wetware.NotRunnableError, lambda: node.prepare(imports=["absent"])),
         ):
             try:
                 await call()

@@ -1,4 +1,4 @@
-"""A member of a replicated store; its imports are those of format 1.
+"""A member of a replicated store, with the previous release or the current code.
 
     python member.py FOLDER NUMBER FOUNDERS...
 
@@ -9,7 +9,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-from wetware.capnp.vat import Vat
+from wetware.capnp import Vat
 from wetware.raft.log import DurableLog
 from wetware.raft.node import RaftNode
 from wetware.schema.raft_capnp import Raft

@@ -1,0 +1,129 @@
+"""A node of the previous release continues what a current node has written while both were in the cluster."""
+
+import contextlib
+import json
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from versions import (
+    LOOPBACK,
+    PREVIOUS_RELEASE,
+    ROOT,
+    TIMEOUT_SECONDS,
+    NodeProcess,
+    checkout_or_skip,
+    client_of,
+    environment,
+    run_source,
+    ww,
+)
+from waiting import until
+
+from wetware.kept.client import RelayedSandbox
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
+
+ORDER = "async def order(item):\n    print('ordered')\n    return [item, await expect()]"
+REGISTER = """
+import ast, asyncio, sys, wetware
+async def main():
+    async with wetware.connect() as client:
+        await client.functions.register(sys.argv[1], **ast.literal_eval(sys.argv[2]))
+        await client.functions.start("order", "tea", name=sys.argv[3])
+asyncio.run(main())
+"""
+
+
+@pytest.fixture
+def envs(tmp_path):
+    """Provide the environments of the previous release and of the current code."""
+    old, new = (environment(tree, tmp_path) for tree in (checkout_or_skip(PREVIOUS_RELEASE), ROOT))
+    ww(new, "whoami", "--id")
+    for env in old, new:  # a node that builds its interpreter can stall until it is declared dead
+        ww(env, "run", "-", stdin=b"pass")
+    return old, new
+
+
+@contextlib.asynccontextmanager
+async def current_node_that_writes(envs, folder):
+    """Yield a client of a current node, which runs all work. An old node holds the store."""
+    with (
+        NodeProcess(envs[0], *LOOPBACK, "--data", folder / "data", "--no-work") as old,
+        NodeProcess(envs[1], *LOOPBACK, "--blobs", folder / "blobs") as new,
+    ):
+        old.event("joined", peer=new.peer)
+        new.event("joined", peer=old.peer)
+        async with client_of(new, folder) as client:
+            yield client
+        assert (new.stop(), old.stop()) == (0, 0)
+
+
+@contextlib.asynccontextmanager
+async def old_node_alone(envs, folder):
+    """Yield a client of that old node, which now runs work."""
+    with NodeProcess(envs[0], *LOOPBACK, "--data", folder / "data") as old:
+        async with client_of(old, folder) as client:
+            yield client
+
+
+async def test_old_node_finishes_a_function_that_a_current_node_has_suspended(envs, tmp_path):
+    async with current_node_that_writes(envs, tmp_path) as client:
+        await client.functions.start(ORDER, "tea", name="f", call_timeout="1m", execution_timeout="1d")
+        written = await until(
+            lambda: client.functions.state("f"),
+            lambda state: state.state == "waiting" and state.asks,
+            seconds=10 * TIMEOUT_SECONDS,
+        )
+    async with old_node_alone(envs, tmp_path) as client:
+        [listed] = json.loads(ww(envs[0], "function", "ls", "--json"))["functions"]
+        assert (listed["name"], listed["state"], listed["asks"]) == ("f", "waiting", written.asks)
+        ww(envs[0], "function", "answer", "f/1", "7")
+        result = await client.functions.wait("f")
+        assert (result.value, result.stdout) == (["tea", 7], "ordered\n"), result
+
+
+async def test_old_node_applies_the_call_timeout_of_work_that_a_current_client_has_stored(envs, tmp_path):
+    options = {"capabilities": {"absent": "cluster/absent"}, "call_timeout": "1s"}
+    async with current_node_that_writes(envs, tmp_path) as client:
+        await (jobs := await client.jobs("calls")).use("await absent()", **options)
+        await jobs.pause()
+        await jobs.add(["a"])
+    async with old_node_alone(envs, tmp_path) as client:
+        await (jobs := await client.jobs("calls")).resume()
+        result = await jobs.result("a", wait="8m")  # the default timeout is longer
+        assert "'cluster/absent' has no provider" in result.stderr, result
+
+
+async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs, tmp_path):
+    async with current_node_that_writes(envs, tmp_path) as client:
+        sandboxes = (await client.reached()).sandboxes
+        box = RelayedSandbox(sandboxes[(await sandboxes.create()).id])  # it acknowledges no loss
+        await box.run("import os; os._exit(1)")
+        await box.run(
+            "import threading; x = 42; open('f', 'w').write('kept')\n"
+            "threading.Thread(target=threading.Event().wait).start()"
+        )
+        await box.pause(force=True)
+        losses = (await box.info()).losses
+        assert [each.kind for each in losses] == ["restart", "ended-work"]
+    async with old_node_alone(envs, tmp_path) as client:
+        box = (await client.reached()).sandboxes[box.id]
+        assert (await box.info()).losses == losses
+        assert (await box.run("[x, open('f').read()]")).value == [42, "kept"]
+        assert list(box.losses) == list(losses)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"call_timeout": "1m", "execution_timeout": "1d", "typed": True}],
+    ids=["plain", "options"],
+)
+def test_function_has_the_same_code_version_in_both_releases(envs, options, tmp_path):
+    with NodeProcess(envs[0], *LOOPBACK, "--data", tmp_path / "data", "--no-work"):
+        for env, name in zip(envs, ("old", "new"), strict=True):
+            run_source(env, REGISTER, ORDER, options, name)
+        shown = [
+            json.loads(ww(env, "function", "show", name, "--json")) for env in envs for name in ("old", "new")
+        ]
+    assert len({each["code"] for each in shown}) == 1, shown
+    assert [each["old_code"] for each in shown] == [False] * 4
