@@ -147,6 +147,7 @@ async def test_builder_is_limited_by_cpu_time_and_not_by_waiting(tmp_path, monke
     assert (tmp_path / "waited").exists()
 
 
+@pytest.mark.guarantee("gil")
 async def test_node_refuses_a_free_threaded_python(monkeypatch):
     monkeypatch.setattr(sys, "abiflags", "t")
     with pytest.raises(LocalError, match=r"free-threaded build.*with a standard build"):

@@ -61,6 +61,7 @@ def discover_only(monkeypatch, world, *nodes):
     monkeypatch.setattr(world.place.runtime, "entries", lambda _ns: [entries[node.me] for node in nodes])
 
 
+@pytest.mark.guarantee("placement")
 async def test_work_goes_only_to_nodes_that_the_policy_accepts(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster, Node(runners=1) as node:
         stranger = await cluster.place.start(node, meta=["name=bob", "gpu=yes"])
@@ -110,6 +111,7 @@ async def test_every_query_of_a_view_omits_unaccepted_members(world):
         assert found.result.which == "nothing"
 
 
+@pytest.mark.guarantee("placement")
 @pytest.mark.slow
 @pytest.mark.parametrize("restricted_later", [False, True])
 async def test_failover_keeps_to_the_nodes_that_the_first_node_accepts(world, monkeypatch, restricted_later):
@@ -141,6 +143,7 @@ async def test_client_avoids_a_denied_node_if_all_others_are_accepted(world, mon
         await client.reached()
 
 
+@pytest.mark.guarantee("placement")
 async def test_pinned_client_logs_in_only_to_a_trusted_node(world, monkeypatch):
     discover_only(monkeypatch, world, world.stranger, world.second, world.first)
     for addresses in ((), (world.stranger.address, world.first.address)):
@@ -181,6 +184,7 @@ async def test_client_without_a_policy_fails_over_to_a_node_that_it_never_saw(tm
 
 
 @pytest.mark.slow
+@pytest.mark.guarantee("placement")
 async def test_client_refuses_a_node_from_before_the_previous_release(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
         node = (await cluster.login("ada")).node
@@ -192,6 +196,7 @@ async def test_client_refuses_a_node_from_before_the_previous_release(tmp_path, 
             await node.dial(other)
 
 
+@pytest.mark.guarantee("placement")
 async def test_topics_are_announced_to_a_member_only_while_it_is_accepted(world):
     world.first.node.guests.process_counts = dict
     async with (await world.first.topic("news")).subscribe():

@@ -89,6 +89,7 @@ def programs(tmp_path, monkeypatch):
     return SimpleNamespace(get=get, store=store, fetched=fetched)
 
 
+@pytest.mark.guarantee("tenant-packages")
 def test_only_names_and_versions_reach_pip(index):
     wheel = index.add("first")
     url = f"{index.url}/first/{wheel.name}"
@@ -104,6 +105,7 @@ async def test_huge_requirement_does_not_block_the_node():
             await packages.program_with_packages([each])
 
 
+@pytest.mark.guarantee("tenant-packages")
 @pytest.mark.slow
 def test_url_in_metadata_or_in_a_message_of_pip_is_not_fetched(index):
     url = f"{index.url}/other/{index.add('other').name}"
@@ -115,6 +117,7 @@ def test_url_in_metadata_or_in_a_message_of_pip_is_not_fetched(index):
     assert not [path for path in index.requests if "other" in path]
 
 
+@pytest.mark.guarantee("tenant-packages")
 @pytest.mark.slow
 def test_index_is_not_asked_for_a_dependency_that_is_not_allowed(index):
     index.add("first", "Other")
@@ -155,6 +158,7 @@ def test_only_the_end_of_long_warnings_from_pip_is_kept(tmp_path, monkeypatch):
     assert said.endswith("the reason\n")
 
 
+@pytest.mark.guarantee("tenant-packages")
 async def test_packages_stay_within_the_blob_limit(programs):
     for name in "abcc":
         await programs.get(name, 250_000)
@@ -199,6 +203,7 @@ def test_invalid_list_of_packages_is_rejected(value):
         Policy.parse(f"[login]\npackages = {value}")
 
 
+@pytest.mark.guarantee("tenant-packages")
 @pytest.mark.slow
 async def test_packages_of_jobs_and_functions_are_counted_and_purged(tmp_path, index):
     index.add("first")

@@ -33,6 +33,7 @@ def request_for(executor, process, session):
     return executor.describe(pid=process.pid, time=time, dial_key=bytes(session.dial_key))
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_only_the_account_and_operators_get_a_description(cluster):
     ada, bob, other, root = [await cluster.login(name) for name in ACCOUNTS]
     process = await ada.node.spawn(SLEEPER, name="hers")
@@ -48,6 +49,7 @@ async def test_only_the_account_and_operators_get_a_description(cluster):
         await request_for(bob.node.executor, process, bob.node.session)
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_holder_of_a_process_or_of_a_narrowed_executor_gets_no_description(cluster):
     ada = await cluster.login("ada")
     process = await ada.node.spawn(SLEEPER)
@@ -57,6 +59,7 @@ async def test_holder_of_a_process_or_of_a_narrowed_executor_gets_no_description
         await request_for((await ada.node.executor.narrowed()).executor, process, ada.node.session)
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_session_that_a_program_has_dialled_gets_no_description(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=TENANT, root='grant = "all"') as cluster:
         ada, root, far = await cluster.login("ada"), await cluster.login("root"), cluster.clusters[1].me
@@ -85,6 +88,7 @@ class Prying:
         return errors
 
 
+@pytest.mark.guarantee("descriptions")
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_guest_gets_no_description_with_its_own_or_its_clients_executor(cluster):
@@ -95,6 +99,7 @@ async def test_guest_gets_no_description_with_its_own_or_its_clients_executor(cl
     assert ["programs cannot describe" in each for each in errors] == [True, True]
 
 
+@pytest.mark.guarantee("descriptions")
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_guest_on_another_node_gets_no_description_with_its_clients_executor(tmp_path):
@@ -106,6 +111,7 @@ async def test_guest_on_another_node_gets_no_description_with_its_clients_execut
         assert ["programs cannot describe" in each for each in errors] == [True, True]
 
 
+@pytest.mark.guarantee("descriptions")
 @pytest.mark.slow
 async def test_link_to_another_accounts_process_on_another_node_is_hidden(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=TENANT, bob=TENANT, root='grant = "all"') as cluster:
@@ -123,6 +129,7 @@ async def test_link_to_another_accounts_process_on_another_node_is_hidden(tmp_pa
             assert [each.process for each in links] == [his.address, hers_too.address]
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_description_hides_the_processes_and_stores_of_other_accounts(cluster):
     ada, bob, root = [await cluster.login(name) for name in ("ada", "bob", "root")]
     lent = cluster.nodes[0].guests.cap_store.create_handle_for_grant(
@@ -142,6 +149,7 @@ async def test_description_hides_the_processes_and_stores_of_other_accounts(clus
     assert for_operator.grants[0].scope[0].endswith("his secret/*")
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_description_has_no_secret_and_only_operators_see_host_paths(tmp_path):
     (folder := tmp_path / "on-the-host").mkdir()
     cluster = TenantCluster(
@@ -168,6 +176,7 @@ async def test_description_has_no_secret_and_only_operators_see_host_paths(tmp_p
     assert "hunter2" not in json.dumps([asdict(own), asdict(for_operator)])
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_leash_on_listings_covers_descriptions_and_revocation_ends_them(tmp_path):
     leashed = 'grant = ["exec"]\nleash.exec = { max_calls = { ps = 1 } }'
     async with tenant_cluster(tmp_path, ada=leashed, bob=TENANT) as cluster:

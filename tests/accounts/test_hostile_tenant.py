@@ -21,7 +21,7 @@ from wetware import WetwareError, connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
-pytestmark = pytest.mark.usefixtures("real_processes")
+pytestmark = [pytest.mark.usefixtures("real_processes"), pytest.mark.search]
 
 SECONDS = float(os.environ.get("WW_TEST_SOAK", "120"))
 MAX_NODE_MEMORY = 384 << 20
@@ -92,7 +92,7 @@ async def check_nested_volume_is_refused(target):
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 @pytest.mark.parametrize(
-    "is_soak", [False, pytest.param(True, marks=pytest.mark.nightly)], ids=["short", "soak"]
+    "is_soak", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["short", "soak"]
 )
 async def test_jobs_finish_and_the_node_stays_small_beside_a_hostile_tenant(
     fleet, isolation, is_soak, capsys

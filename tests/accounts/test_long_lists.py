@@ -49,6 +49,7 @@ async def test_arguments_are_read_and_listed_with_one_step_per_loop_iteration(tm
     assert len(set(taken)) == len(taken) >= 15
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
 async def test_tenants_take_turns_at_long_gets(tmp_path, taken):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:

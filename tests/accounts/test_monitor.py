@@ -46,6 +46,7 @@ async def test_account_cannot_use_the_monitoring_api_if_a_leash_restricts_its_ac
             await (await cluster.login("ada")).accounts.monitor().monitor.overview()
 
 
+@pytest.mark.guarantee("account-reports")
 async def test_only_operators_get_reports_on_all_accounts(tmp_path):
     entries = {"root": 'grant = "all"', "ada": TENANT, "clerk": 'grant = ["jobs", "accounts"]'}
     entries["leashed"] = 'grant = "all"\nleash.blobs.only = ["list"]'

@@ -56,6 +56,7 @@ def test_exit_reason_tells_a_zero_limit_from_an_unknown_one(allowed):
     assert reason_of(ExitReason.new(**exit_reason_fields(reason)), "") == reason
 
 
+@pytest.mark.guarantee("errors")
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.timeout(400)  # it may have to build the guest interpreter
 async def test_guest_cannot_forge_the_code_or_the_fields_of_an_error(tmp_path):

@@ -27,6 +27,7 @@ async def assert_revoked(*calls):
             await call
 
 
+@pytest.mark.guarantee("authority")
 @pytest.mark.parametrize("why", ["revoked", ""])
 async def test_executor_that_was_narrowed_twice_is_revoked(cluster, why):
     ada = await cluster.login("ada")
@@ -39,6 +40,7 @@ async def test_executor_that_was_narrowed_twice_is_revoked(cluster, why):
     assert await (await cluster.login("ada")).node.ps() == []
 
 
+@pytest.mark.guarantee("authority")
 @pytest.mark.parametrize("holder", ["account", "program"])
 async def test_revoked_account_loses_the_processes_of_others(cluster, holder):
     node, ada = cluster.nodes[0], await cluster.login("ada")
@@ -56,6 +58,7 @@ async def test_revoked_account_loses_the_processes_of_others(cluster, holder):
     assert (await own.capability.info()).info.pid == own.pid
 
 
+@pytest.mark.guarantee("authority")
 async def test_address_ends_with_the_account_that_obtained_the_process(cluster):
     node, ada, bob = cluster.nodes[0], await cluster.login("ada"), await cluster.login("bob")
     other, partner = await node.spawn(SLEEPER), (await bob.node.spawn(SLEEPER)).capability
@@ -77,6 +80,7 @@ async def test_revoked_executor_does_not_come_back_in_a_child(cluster):
     await assert_revoked(Executor(hook_of(own)).exec(bytecode=SLEEPER, session={"exec": lent}))
 
 
+@pytest.mark.guarantee("authority")
 async def test_denial_reaches_the_view_extras_and_approval_requests_that_an_account_has_lent(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"', bob='grant = "all"') as cluster:
         node, lent = cluster.nodes[0], {}

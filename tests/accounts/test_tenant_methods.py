@@ -13,6 +13,7 @@ from collections import defaultdict
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 
+import pytest
 from blob_files import write_files
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
@@ -429,6 +430,7 @@ async def outcome_of(call, expected):
     return f"answered {answer!r}"
 
 
+@pytest.mark.guarantee("tenant-objects", "deduplication")
 async def test_no_method_reveals_or_changes_another_tenants_objects(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = await cluster.login("ada"), await cluster.login("bob")

@@ -13,7 +13,7 @@ from wetware.schema.capstore_capnp import VersionedStore
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import Entry, Manifest
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 NAMES = ("a", "b", "cluster/a")
 CONTENTS = [bytes([number]) * 4000 for number in range(1, 5)]

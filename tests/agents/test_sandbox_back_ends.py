@@ -48,7 +48,7 @@ NEED_USER_ACCOUNTS = {"test_read_file_as_user", "test_write_file_as_user", "test
     [("langchain", FAIL_WITH_NATIVE_BASH, 79), ("inspect", NEED_USER_ACCOUNTS, 47)],
     ids=["langchain", "inspect"],
 )
-@pytest.mark.nightly
+@pytest.mark.upstream
 def test_back_end_passes_the_suite_of_its_framework(suite, may_fail, min_passed, isolation):
     words = [
         sys.executable,

@@ -80,6 +80,7 @@ def test_remote_run_takes_large_files(cluster):
     assert result.value == DIGEST
 
 
+@pytest.mark.guarantee("input-files")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_refused_inputs_leave_the_session_as_it_was(node, isolation):
     limits = {"memory": 96 * MIB, "files": 4 * MIB}

@@ -47,6 +47,7 @@ def test_result_has_the_files_of_its_own_step_after_the_sandbox_has_closed(box):
     assert copy.deepcopy(fifth).files == expected
 
 
+@pytest.mark.guarantee("result-files")
 def test_unread_files_are_not_copied_and_a_result_keeps_only_its_own(box):
     tracemalloc.start()
     try:
@@ -83,6 +84,7 @@ async def test_change_after_the_reply_is_not_in_its_result(monkeypatch):
             assert await python.files.read("a") == b"later"
 
 
+@pytest.mark.guarantee("result-files")
 @pytest.mark.slow
 def test_hard_links_cannot_multiply_a_result(box):
     result = box.run("Path('a').write_bytes(bytes(30 << 20)); [os.link('a', f'b{n}') for n in range(9)]")

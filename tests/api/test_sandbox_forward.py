@@ -53,6 +53,7 @@ def start_echo(box):
     return server
 
 
+@pytest.mark.guarantee("ports")
 @SLOW
 def test_forward_passes_bytes_and_half_closes_until_its_sandbox_is_closed(sandbox, caplog):
     with contextlib.ExitStack() as stack:
@@ -78,6 +79,7 @@ def test_forward_passes_bytes_and_half_closes_until_its_sandbox_is_closed(sandbo
     assert is_closed(port)
 
 
+@pytest.mark.guarantee("ports")
 @SLOW
 def test_forward_wakes_no_sandbox_and_ends_if_another_client_kills_that(cluster, monkeypatch, caplog):
     monkeypatch.setattr("wetware.kept.client.END_POLL_INTERVAL_SECONDS", 0.05)
@@ -97,6 +99,7 @@ def test_forward_wakes_no_sandbox_and_ends_if_another_client_kills_that(cluster,
         block_until(lambda: is_closed(port))
 
 
+@pytest.mark.guarantee("ports")
 @pytest.mark.parametrize("mode", BOTH_WAYS)
 async def test_capability_reaches_only_the_listeners_of_its_sandbox(node, mode):
     listen = "import socket; listener = socket.create_server(('127.0.0.1', 7000))"
@@ -112,6 +115,7 @@ async def test_capability_reaches_only_the_listeners_of_its_sandbox(node, mode):
     assert found == [errno.ECONNREFUSED] * 3 + [0]
 
 
+@pytest.mark.guarantee("ports")
 @pytest.mark.parametrize("mode", BOTH_WAYS)
 async def test_connections_are_bounded_and_charged_and_never_end_their_sandbox(node, mode, monkeypatch):
     monkeypatch.setattr(sandbox_ports, "MAX_CONNECTIONS", 8)
@@ -141,6 +145,7 @@ async def test_connections_are_bounded_and_charged_and_never_end_their_sandbox(n
 LISTEN = "import socket; listener = socket.create_server(('127.0.0.1', 7000))"
 
 
+@pytest.mark.guarantee("visitors")
 @pytest.mark.parametrize("mode", BOTH_WAYS)
 async def test_connection_leaves_headroom_under_each_limit(node, mode, monkeypatch):
     async with node.interpreter(isolation=mode, limits=Limits(total_memory=1 << 30)) as python:

@@ -101,6 +101,7 @@ class Team(pydantic.BaseModel):
     members: tuple[Account, ...]
 
 
+@pytest.mark.guarantee("typed-values")
 def test_hidden_fields_stay_hidden():
     whole = {"name": "ada", "password": "hidden"}
     with contextlib.closing(sqlite3.connect(":memory:")) as database:
@@ -281,12 +282,14 @@ HOSTILE = {
 }
 
 
+@pytest.mark.guarantee("typed-values")
 @pytest.mark.parametrize("case", HOSTILE)
 def test_hostile_shape_is_refused(case):
     with pytest.raises(TypedValueError):
         received(Packed(*HOSTILE[case]))
 
 
+@pytest.mark.guarantee("typed-values")
 def test_unpacking_is_bounded_and_takes_steps(monkeypatch):
     packed = sent([dt.date.min] * 5000)
     steps = list(receiving(packed))
@@ -302,6 +305,7 @@ def places(tree):
         yield from places(tree[key])
 
 
+@pytest.mark.guarantee("typed-values")
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.seeds(range(25))

@@ -3,6 +3,7 @@
 import asyncio
 import weakref
 
+import pytest
 from lab import Count
 from lab_capnp import Echo
 
@@ -60,6 +61,7 @@ async def test_equal_clients_stay_equal_if_only_one_was_hashed():
     assert one in members
 
 
+@pytest.mark.guarantee("equal-handles")
 async def test_identity_reveals_nothing_behind_a_membrane_and_survives_its_revocation():
     membrane, pending, target = Membrane(), new_promise(), Echo(hook_of(Count()))
     wrapped = membrane.wrap(Echo(pending))

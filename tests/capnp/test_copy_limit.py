@@ -69,6 +69,7 @@ def test_guests_are_limited_and_standalone_vats_are_not():
     assert GUEST_CONNECTION_OPTIONS.limits.copied_pointers > Options().limits.copied_pointers == 0
 
 
+@pytest.mark.guarantee("large-calls")
 async def test_large_call_and_its_results_are_forwarded_in_steps_and_in_order(monkeypatch):
     monkeypatch.setattr(steps, "STEP_NS", 0)
     options = Options(limits=Limits(copied_pointers=10_000), seconds_per_turn=100)
@@ -113,6 +114,7 @@ async def test_messages_behind_a_forwarded_one_are_handled_after_the_stream_ends
     assert order == [14, 14, 0]
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["recv", "take", "select"])
 async def test_channel_copies_large_values_in_steps_and_in_order(way, monkeypatch):
@@ -145,6 +147,7 @@ async def test_channel_copies_large_values_in_steps_and_in_order(way, monkeypatc
     assert not (await channel.recv()).value.as_struct(Echo.ListParams).caps
 
 
+@pytest.mark.guarantee("large-calls")
 def test_slow_callbacks_that_were_queued_together_take_several_runs():
     done, wakes = [], []
     agenda = CallbackQueue(lambda: wakes.append(len(done)))

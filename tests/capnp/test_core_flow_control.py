@@ -84,6 +84,7 @@ NODE = Limits(calls_in=40, calls_out=32, call_bytes_in=150_000, call_bytes_out=1
 GUEST = Limits(questions=7, shares_room=False)
 
 
+@pytest.mark.guarantee("waiting-calls")
 @pytest.mark.parametrize("padding", [0, 10_000])
 def test_receiver_that_never_reads_stalls_only_its_own_callers(padding):
     chain = Chain(2, near=NODE, far=GUEST)
@@ -213,6 +214,7 @@ def test_calls_that_have_found_the_reserve_taken_use_it_later():
     assert all(answer.done for answer in others)
 
 
+@pytest.mark.guarantee("waiting-calls")
 def test_probe_reaches_no_check_and_no_receiver_without_an_unread_call():
     checked = []
     chain = Chain(1, near=NODE, far=GUEST, wrap=Membrane(checked.append).wrap_hook)
@@ -259,6 +261,7 @@ def test_waiting_call_counts_as_open_and_is_refused_with_the_others():
     assert str(ping.failure) == "refused"
 
 
+@pytest.mark.guarantee("waiting-calls")
 def test_waiting_calls_that_nothing_awaits_are_bounded():
     chain = Chain(1, near=GUEST)
     flow = chain.near.connection("caller").flow
@@ -269,6 +272,7 @@ def test_waiting_calls_that_nothing_awaits_are_bounded():
     assert "nothing awaits" in str(dropped[-1].failure)
 
 
+@pytest.mark.guarantee("waiting-calls")
 def test_sending_a_stalled_capability_repeatedly_does_not_grow_its_queue():
     chain = Chain(2, near=NODE, far=GUEST)
     chain.deaf = chain.far[:1]

@@ -11,6 +11,8 @@ from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.core.trace import describe
 from wetware.capnp.rpc.exceptions import FailedError
 
+pytestmark = pytest.mark.search
+
 LIMITS = Limits(
     message_bytes=1 << 16,
     calls_in=50,
@@ -314,7 +316,7 @@ def test_connection_survives_three_thousand_fuzzed_messages():
     run(3_000, seed=7)
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 def test_connection_survives_a_million_fuzzed_messages():
     run(1_000_000, seed=None)

@@ -6,7 +6,7 @@ import random
 import pytest
 import simulation
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 
 @pytest.fixture(autouse=True)
@@ -47,7 +47,7 @@ def test_simulation_passes_with_ten_thousand_seeds(first):
     run(range(first, first + 250), 150)
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(600)
 def test_simulation_passes_with_random_seeds():
     run(random.SystemRandom().sample(range(1 << 60), 500), 200)

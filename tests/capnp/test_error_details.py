@@ -70,6 +70,7 @@ async def test_name_cannot_inject_other_fields():
     assert not got.limit
 
 
+@pytest.mark.guarantee("errors")
 @pytest.mark.parametrize(
     "details",
     [

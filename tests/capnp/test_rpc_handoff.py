@@ -254,6 +254,7 @@ def test_capability_of_a_lost_host_is_still_recognised():
     assert world.give("b", "c", target) is first.resolved()
 
 
+@pytest.mark.guarantee("equal-handles")
 def test_giver_cannot_name_the_route_of_another_giver():
     world = World("abcd")
     first = world.give("b", "c", world.root("b", "a"))
@@ -495,11 +496,13 @@ def simulate(seeds, steps):
     return handoffs
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_handoff_simulation_passes_with_12_seeds():
     assert simulate(range(12), 200) > 50
 
 
+@pytest.mark.search
 @pytest.mark.nightly
 def test_handoff_simulation_passes_with_88_further_seeds():
     assert simulate(range(12, 100), 300) > 1000
@@ -511,6 +514,7 @@ def test_handoff_simulation_passes_with_thousands_of_seeds(first):
     simulate([*range(first, first + 100), *random.SystemRandom().sample(range(1 << 60), 10)], 300)
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_corrupted_handoff_messages_cause_no_exceptions_and_no_leaks():
     chance, token = random.Random(0), bytes(handoff.TOKEN_BYTES)

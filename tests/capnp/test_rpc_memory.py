@@ -59,7 +59,7 @@ async def test_five_thousand_calls_do_not_leak():
     assert memory < 5_000 * 200
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="resident memory is read from /proc")
 async def test_a_million_calls_do_not_leak():

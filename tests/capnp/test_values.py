@@ -67,6 +67,7 @@ def test_printing_a_builder_does_not_modify_it():
     assert len(frame(shape)) == size
 
 
+@pytest.mark.search
 def test_corrupt_message_can_be_printed():
     data = bytearray(frame(ada()))
     data[24] ^= 0xFF  # the pointer to the name

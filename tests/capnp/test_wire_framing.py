@@ -171,6 +171,7 @@ def test_packing_splits_runs_longer_than_255_words():
     assert pack(dense)[9] == 255
 
 
+@pytest.mark.search
 def test_random_data_survives_pack_and_unpack():
     source = random.Random(5)
     for _ in range(200):

@@ -24,6 +24,8 @@ from wetware.capnp.wire.message_reader import AnyPointerReader
 from wetware.capnp.wire.packing import PackedFramer, pack, unpack
 from wetware.capnp.wire.reader import StructReader
 
+pytestmark = pytest.mark.search
+
 SCHEMA = Path(__file__).parent / "everything.capnp"
 # The only errors that untrusted bytes may cause.
 OURS = (DecodeError, MessageLimitError)

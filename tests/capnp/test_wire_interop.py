@@ -77,6 +77,7 @@ def both(loader, enums, theirs, name, seed):
     return value, there, here
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("block", range(5))

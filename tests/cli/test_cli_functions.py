@@ -85,6 +85,7 @@ def run(fleet, program, cap=WAIT_SECONDS):
     return done.stdout.splitlines()
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize(
@@ -92,7 +93,7 @@ def run(fleet, program, cap=WAIT_SECONDS):
     [
         (4, 1, 1),
         pytest.param(20, 3, 2, marks=pytest.mark.nightly),
-        pytest.param(200, 3, 15, marks=pytest.mark.nightly),
+        pytest.param(200, 3, 15, marks=pytest.mark.soak),
     ],
 )
 def test_no_function_is_lost_when_nodes_are_killed(fleet, count, kills, pause):

@@ -22,6 +22,7 @@ def given(**options):
     return *pop_network_options(options), options
 
 
+@pytest.mark.guarantee("environment-and-network")
 def test_program_gets_no_network_access_by_default():
     assert given() == (None, None, {"memory": 1})
 

@@ -188,6 +188,7 @@ def listing(**changes):
     return ProcessListing(**{**facts, **changes})
 
 
+@pytest.mark.guarantee("terminals")
 def test_ww_ps_prints_a_table_and_escapes_control_characters_in_arguments(capsys, monkeypatch):
     monkeypatch.setenv("TZ", "UTC")
     show(listing(), as_json=False)

@@ -289,6 +289,7 @@ def test_node_reports_its_pid_when_it_starts(start):
     assert fact["pid"] == node.process.pid
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.slow
 def test_other_commands_cannot_grant_the_files_of_a_running_node(fleet, tmp_path):
     data, key, program = tmp_path / "above/node", tmp_path / "keys/key", tmp_path / "nothing.wat"

@@ -31,6 +31,7 @@ def test_ordinary_text_is_left_alone(text):
     assert shown(text.encode()) == text.encode()
 
 
+@pytest.mark.guarantee("terminals")
 @pytest.mark.parametrize(
     ("name", "attack"),
     [

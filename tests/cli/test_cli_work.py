@@ -71,9 +71,10 @@ def test_jobs_can_be_listed_inspected_and_removed_from_the_command_line(fleet):
     assert b"other" in fleet.ww("secret", "rm", "mail", "other", code=127).stderr
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize(("count", "pause"), [(700, 2), pytest.param(2000, 8, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(("count", "pause"), [(700, 2), pytest.param(2000, 8, marks=pytest.mark.soak)])
 def test_no_job_is_lost_when_nodes_are_killed(fleet, count, pause):
     """Each of three nodes is killed and restarted, while no client waits for the jobs."""
     places = [str(fleet.folder / f"node{number}") for number in range(3)]

@@ -76,6 +76,7 @@ async def test_silent_client_is_disconnected(port, monkeypatch):
     assert await ask(port, "GET / HT") == ""
 
 
+@pytest.mark.guarantee("idle-connections")
 @pytest.mark.parametrize(
     "sent", ["", "GET / HT", get("/slow"), get("/large")], ids=["idle", "partial", "waiting", "unread"]
 )

@@ -41,6 +41,7 @@ def mode_and_text(url):
     return (path.stat().st_mode & 0o777, path.read_text()) if path.exists() else None
 
 
+@pytest.mark.guarantee("dashboard-token")
 async def test_browser_gets_the_token_in_a_private_file(ui):
     async with ui() as (argument, _, page):
         mode, text = mode_and_text(argument)
@@ -50,6 +51,7 @@ async def test_browser_gets_the_token_in_a_private_file(ui):
     assert mode_and_text(argument) is None
 
 
+@pytest.mark.guarantee("dashboard-token")
 async def test_each_run_has_a_new_origin_and_scripts_keep_their_address(ui, monkeypatch):
     async with ui() as (_, plain, first):
         assert plain.hostname == "127.0.0.1"

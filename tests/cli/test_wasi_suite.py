@@ -66,7 +66,7 @@ def judged(done, spec):
     return ""
 
 
-@pytest.mark.slow
+@pytest.mark.upstream
 @pytest.mark.parametrize("path", found())
 def test_wasi_suite_has_no_failures_beyond_those_of_plain_wasmtime(ww, tmp_path, path):
     described = path.with_suffix(".json")

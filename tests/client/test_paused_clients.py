@@ -233,6 +233,7 @@ async def test_actor_waits_for_a_blocked_client_with_its_callback_and_its_output
 
 
 # --- what it loses
+@pytest.mark.guarantee("silent-clients")
 @pytest.mark.parametrize("cluster", [1, pytest.param(2, marks=pytest.mark.slow)], indirect=True)
 async def test_blocked_client_loses_its_lock_after_30_seconds_and_can_take_it_again(cluster, program, caplog):
     """With two nodes, the lock is taken through a dialled session."""
@@ -254,6 +255,7 @@ async def test_blocked_client_loses_its_lock_after_30_seconds_and_can_take_it_ag
     assert (await program.enter(node.store.lock("lock"))).token > lock.token
 
 
+@pytest.mark.guarantee("silent-clients")
 @pytest.mark.parametrize("name", ["shop", pytest.param("cluster/shop", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("cluster", [1, pytest.param(2, marks=pytest.mark.slow)], indirect=True)
 async def test_blocked_client_loses_its_name_and_can_set_it_again(cluster, clocks, program, name, caplog):
@@ -295,6 +297,7 @@ async def test_blocked_worker_loses_its_entry_and_registers_again(cluster, progr
         await providing
 
 
+@pytest.mark.guarantee("silent-clients")
 async def test_revocation_ends_a_blocked_client(cluster, program):
     await program.spawn()
     other = await cluster.login("bob")
@@ -306,6 +309,7 @@ async def test_revocation_ends_a_blocked_client(cluster, program):
 
 
 # --- who is still disconnected
+@pytest.mark.guarantee("silent-clients")
 @pytest.mark.parametrize("kind", ["stranger", "denied", "node"])
 async def test_only_a_client_that_has_logged_in_may_be_silent(cluster, kind):
     home = cluster.clusters[0]

@@ -24,6 +24,8 @@ from wetware.cluster.net.gossip_codec import (
 )
 from wetware.errors import InternalError, WetwareError
 
+pytestmark = pytest.mark.search
+
 KEY, OTHER, THIRD = (NodeKey(bytes([n]) * 32) for n in (1, 2, 3))
 USE = EnvelopePurpose("ww.test", b"\xde\xea")
 RING = KeyRing([ClusterKey(bytes(32))])
@@ -147,7 +149,7 @@ def test_fuzzed_input_parses_or_raises_a_library_error(name, data):
     fuzz(name, data)
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.parametrize("name", PARSERS)
 @settings(max_examples=5000, deadline=None)
 @given(data=st.data())

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from wetware.cluster.core.query import AllNodes, FromKey, Index, Limit, Match, UpToKey, query
 from wetware.cluster.core.routing_table import Table, TableFullError
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 TEXTS = st.text(alphabet="ab=", max_size=3)
 ENTRIES = st.builds("{}={}".format, st.sampled_from("ab"), st.text(alphabet="ab", max_size=2))

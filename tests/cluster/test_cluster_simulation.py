@@ -13,6 +13,8 @@ from cluster_simulation import (
     peer_number,
 )
 
+pytestmark = pytest.mark.search
+
 # The first fifteen seeds, plus two that have found bugs.
 SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(15), 152, 155]
 
@@ -317,7 +319,7 @@ def test_100_nodes_stay_within_cost_and_latency_bounds():
     assert joined <= 2
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(600)
 def test_1000_nodes_stay_within_cost_and_latency_bounds():
     cost, died, joined = big(1, 1000, 10)

@@ -58,6 +58,7 @@ def test_hello_datagram_creates_no_state_and_its_reply_establishes_a_session():
     assert anna.receive(bert.message(ANNA, b"hello too", nonce())) == ReceivedDatagram(BERT, b"hello too")
 
 
+@pytest.mark.guarantee("replay")
 def test_replayed_datagram_is_dropped_but_reordering_is_allowed(pair):
     anna, bert = pair
     first, second = (anna.message(BERT, text, nonce()) for text in (b"one", b"two"))
@@ -128,6 +129,7 @@ def test_zero_filled_datagram_of_any_size_is_dropped(pair, size):
     assert pair[1].receive(bytes(size)) is None
 
 
+@pytest.mark.search
 def test_corrupted_datagrams_are_dropped(pair):
     anna, bert = pair
     chance = random.Random(3)

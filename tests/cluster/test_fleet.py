@@ -349,7 +349,7 @@ def test_ten_nodes_see_each_other(fleet):
         assert node.stop() == 0
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 def test_fifty_nodes_converge_and_remove_only_killed_nodes(fleet):
     # With the default timing, the heartbeats of fifty nodes alone can saturate two cores, and live nodes are
     # then removed.
@@ -476,7 +476,7 @@ def test_replayed_datagrams_change_nothing(fleet):
         assert len(one.told("joined")) == 1
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 def test_ten_minutes_of_full_load_remove_no_member(fleet):
     """Guests and other programs keep every CPU busy."""
     nodes = fleet.start_many(8)

@@ -33,6 +33,7 @@ def answered(ring=RING, ns="ww", challenge=MINE, me=BERT, peer=ANNA):
     return seal_reply(ring, ns, challenge, PeerIdentity(me, 8), peer, NONCE)
 
 
+@pytest.mark.guarantee("encryption")
 def test_handshake_identifies_both_ends():
     said = said_hello()
     assert len(said) == HELLO_BYTES
@@ -42,6 +43,7 @@ def test_handshake_identifies_both_ends():
     assert open_reply(RING, "ww", MINE, ANNA, reply) == PeerIdentity(BERT, 8)
 
 
+@pytest.mark.guarantee("unauthenticated-peers")
 def test_an_unauthenticated_peer_learns_nothing():
     """A hello cannot be opened without the key, and reveals only its length."""
     for said in (said_hello(OTHER_RING), said_hello(ns="other"), bytes(HELLO_BYTES), b""):
@@ -79,6 +81,7 @@ def test_replayed_answer_is_rejected():
         open_reply(RING, "ww", b"d" * CHALLENGE_BYTES, ANNA, answered())
 
 
+@pytest.mark.search
 def test_random_bytes_raise_handshake_error():
     chance = random.Random(5)
     whole, reply = said_hello(), answered()

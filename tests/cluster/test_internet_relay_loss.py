@@ -36,6 +36,7 @@ async def relay_between(cluster, one, other):
     return relay
 
 
+@pytest.mark.search
 @pytest.mark.nightly
 @pytest.mark.parametrize("fault", ["killed", "cut off"])
 async def test_calls_work_again_and_no_job_is_lost_when_the_relay_in_use_fails(cluster, fault):

@@ -102,6 +102,7 @@ async def test_client_is_admitted_with_any_key_in_the_key_ring_of_the_listener()
             theirs.transport.abort()
 
 
+@pytest.mark.guarantee("unauthenticated-peers")
 @pytest.mark.parametrize("said", [b"", b"GET / HTTP/1.1\r\n\r\n" + bytes(400), bytes(HELLO_BYTES), bytes(1)])
 async def test_an_unauthenticated_peer_learns_nothing(said):
     """An unauthenticated peer receives only a 24-byte random challenge, whatever it sends."""
@@ -145,6 +146,7 @@ async def test_fragmented_hello_is_accepted():
             assert await reader.readexactly(100)
 
 
+@pytest.mark.guarantee("unauthenticated-limits")
 async def test_unauthenticated_connections_cannot_lock_out_a_member():
     """A peer with the key is admitted, however many unauthenticated connections are open."""
     async with start_listener(max_unauthenticated=5) as (listener, address, came):
@@ -250,6 +252,7 @@ async def test_man_in_the_middle_fails_the_tls_handshake():
         assert came.empty()
 
 
+@pytest.mark.search
 @pytest.mark.nightly
 async def test_corrupted_hello_is_rejected_and_the_listener_keeps_accepting_valid_peers():
     chance = random.Random(11)

@@ -21,6 +21,7 @@ ANNA, BERT, ROGUE = key(1), key(2), key(3)
 pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="needs SO_PEERCRED")
 
 
+@pytest.mark.guarantee("encryption")
 async def test_local_socket_authenticates_both_ends():
     """Keys are verified as over TCP, and the data that follows is not encrypted."""
     async with start_listener() as (_, address, came), Vat() as vat:

@@ -37,6 +37,7 @@ def test_account_is_logged_in_after_it_signs_the_challenge():
     assert login.finish(signed, 1.0) == ACCOUNT.peer
 
 
+@pytest.mark.guarantee("replay")
 def test_a_relayed_challenge_is_not_signed():
     """The account dials a rogue node, which dials the real node and relays its challenge."""
     at_node = begin(NODE, ROGUE)
@@ -90,6 +91,7 @@ def test_login_is_rejected_if_it_is_signed_with_the_wrong_key_or_for_another_non
     assert good.finish(signed, 1.0) == ACCOUNT.peer
 
 
+@pytest.mark.guarantee("replay")
 def test_challenge_is_single_use():
     login = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(login.challenge)

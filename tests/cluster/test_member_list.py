@@ -35,6 +35,7 @@ def agrees(made):
     assert made._reported_dead <= others
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_member_list_stays_internally_consistent_under_random_events():
     chance = random.Random(3)

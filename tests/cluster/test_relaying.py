@@ -69,6 +69,7 @@ async def network(tmp_path, monkeypatch):
         yield network
 
 
+@pytest.mark.guarantee("relays")
 async def test_all_directions_work_and_the_relay_sees_only_ciphertext(network, monkeypatch):
     nodes = server, anna, bert = await network.build(1, 2)
     copied, streams = bytearray(), server._relaying.streams
@@ -140,6 +141,7 @@ async def test_replacement_of_a_silent_link_makes_both_ends_check_their_connecti
     await until(lambda: checked >= {None, laptop.me})
 
 
+@pytest.mark.guarantee("relays")
 async def test_relay_serves_only_members_with_peering(network, monkeypatch):
     server, anna, bert = await network.build(1, 2)
     session, link = await anna.peers.session(bert.me), await link_between(anna, server)
@@ -160,6 +162,7 @@ async def test_relay_serves_only_members_with_peering(network, monkeypatch):
     assert {b"allowed", b"denied"} & set(delivered) == {b"allowed"}
 
 
+@pytest.mark.guarantee("relays")
 async def test_link_ends_if_a_node_that_never_logged_in_here_loses_peering(network, monkeypatch):
     monkeypatch.setattr(relay_links, "IDLE_LINK_SECONDS", float("inf"))
     server, laptop = await network.build(1, 1)
@@ -169,6 +172,7 @@ async def test_link_ends_if_a_node_that_never_logged_in_here_loses_peering(netwo
     await until(lambda: link.connection.is_closed)
 
 
+@pytest.mark.guarantee("relays")
 @pytest.mark.slow
 async def test_dial_backs_are_limited_and_malformed_requests_are_refused(network, monkeypatch, caplog):
     server, laptop = await network.build(1, 1)
@@ -208,6 +212,7 @@ async def test_reach_changes_only_with_evidence(network, monkeypatch):
     assert published[:10] == [Reach.CHECKING] * 5 + [Reach.DIRECT] * 4 + [Reach.RELAYED]
 
 
+@pytest.mark.guarantee("relays")
 @pytest.mark.slow
 async def test_streams_are_limited_per_member_and_tickets_work_once(network, monkeypatch):
     monkeypatch.setattr(relay_streams, "MAX_STREAMS_PER_MEMBER", 1)
@@ -223,6 +228,7 @@ async def test_streams_are_limited_per_member_and_tickets_work_once(network, mon
         await call(await bert.peers.session(anna.me))
 
 
+@pytest.mark.guarantee("relays")
 @pytest.mark.parametrize("rate", [1, 1 << 40])
 async def test_relay_stops_reading_at_its_rate_limit_and_for_a_slow_receiver(monkeypatch, rate):
     monkeypatch.setattr(relay_streams, "MAX_BYTES_PER_SECOND", rate)

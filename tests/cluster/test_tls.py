@@ -61,12 +61,14 @@ def shake(client=ANNA, server=BERT, *, client_expects=BERT, server_expects=ANNA)
     ).run()
 
 
+@pytest.mark.guarantee("encryption")
 def test_handshake_identifies_both_ends():
     client, server = shake()
     assert client.peer == BERT.peer
     assert server.peer == ANNA.peer
 
 
+@pytest.mark.guarantee("encryption")
 def test_tls_13_and_alpn_are_negotiated_without_tickets():
     client, server = shake()
     assert client.version() == server.version() == "TLSv1.3"
@@ -99,6 +101,7 @@ def test_all_data_is_read_regardless_of_chunking():
     assert read == b"onetwo"
 
 
+@pytest.mark.guarantee("encryption")
 def test_the_wrong_peer_is_refused():
     with pytest.raises(ssl.SSLError, match="but the peer is"):
         shake(server=ROGUE)
@@ -125,6 +128,7 @@ def plain(pem, path, *, server, verify=ssl.CERT_REQUIRED):
     return context
 
 
+@pytest.mark.guarantee("encryption")
 def test_client_without_a_certificate_is_refused(tmp_path):
     with pytest.raises(ssl.SSLError):
         Handshake(plain(b"", tmp_path / "x", server=False), Tls(BERT).context(ANNA.peer, server=True)).run()

@@ -101,6 +101,7 @@ async def met(**options):
     return pair, *ears
 
 
+@pytest.mark.guarantee("encryption")
 @pytest.mark.parametrize("piece", [1, 7, 1 << 20])
 async def test_data_flows_encrypted_both_ways_in_any_chunking(piece):
     pair, one, other = await met()

@@ -19,7 +19,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Limits, Node
 from wetware.wasm.python.command_files import shell_commands
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.upstream]
 
 
 @pytest.fixture(scope="module")

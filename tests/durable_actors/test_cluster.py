@@ -61,7 +61,7 @@ def others(number):
     ("engine", "rounds"),
     [
         ("embedded", 1),
-        pytest.param("embedded", 4, marks=NIGHTLY),
+        pytest.param("embedded", 4, marks=pytest.mark.soak),
         pytest.param("etcd", 2, marks=[NIGHTLY, NEEDS_ETCD]),
     ],
 )
@@ -157,12 +157,13 @@ async def freeze(nodes, workload, number):
     await workload.progress()
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("engine", "faults"),
     [
         pytest.param("etcd", [kill], marks=NEEDS_ETCD, id="etcd-kill"),
         pytest.param("embedded", [kill, freeze] * 3, marks=NIGHTLY, id="embedded-long"),
-        pytest.param("etcd", [freeze, kill] * 2, marks=[NIGHTLY, NEEDS_ETCD], id="etcd-long"),
+        pytest.param("etcd", [freeze, kill] * 2, marks=[pytest.mark.soak, NEEDS_ETCD], id="etcd-long"),
     ],
 )
 async def test_history_is_linearizable_while_nodes_are_killed_and_frozen(fleet, engine, faults):
@@ -179,8 +180,9 @@ def hosts(fleet):
         fleet.close()
 
 
+@pytest.mark.search
 @pytest.mark.skipif(bool(NO_NETWORK), reason=NO_NETWORK)
-@pytest.mark.parametrize("cuts", [1, pytest.param(4, marks=NIGHTLY)])
+@pytest.mark.parametrize("cuts", [1, pytest.param(4, marks=pytest.mark.soak)])
 async def test_history_is_linearizable_while_nodes_are_partitioned(fleet, hosts, cuts):
     with hosts[3].entered():
         async with cluster(fleet, hosts=hosts) as (nodes, clients), Workload(clients).running() as workload:

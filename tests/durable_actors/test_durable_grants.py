@@ -75,6 +75,7 @@ async def held_receipts(node):
     return sum("/held/" in key for key in (await hosts.records("").page("actor/"))[0])
 
 
+@pytest.mark.guarantee("durable-actors", "actor-keys")
 async def test_holder_reaches_only_its_key_and_public_methods(node):
     carts = await node.actors.register(Cart)
     await carts["theirs"].add("private")
@@ -98,6 +99,7 @@ async def outcome(call):
     assert await carts["mine"].read() == ["tea"]
 
 
+@pytest.mark.guarantee("durable-actors", "actor-keys")
 async def test_holder_cannot_choose_the_idempotency_key(node):
     carts = await node.actors.register(Cart)
     raw = HostObject(hook_of(carts["a"].capability))
@@ -111,6 +113,7 @@ async def test_call_of_a_granted_class_cannot_be_tested_without_await(node):
     assert (result.stdout, "tested for truth, but not awaited" in result.stderr) == ("", True)
 
 
+@pytest.mark.guarantee("durable-actors")
 async def test_leash_on_a_key_or_a_class_applies_its_rules(node):
     carts = await node.actors.register(Cart)
     seen = []
@@ -146,6 +149,7 @@ for _ in range(100):
 """
 
 
+@pytest.mark.guarantee("actor-keys")
 @pytest.mark.slow
 @pytest.mark.parametrize("has_leash", [False, True])
 async def test_unread_events_are_charged_to_the_holder_of_their_stream(node, has_leash):
@@ -292,6 +296,7 @@ async def f():
     assert await held_receipts(cluster.nodes[0]) == 0
 
 
+@pytest.mark.guarantee("durable-actors")
 @pytest.mark.slow
 async def test_stored_leash_keeps_only_and_until_and_refuses_other_rules(cluster):
     client = cluster.client
@@ -345,6 +350,7 @@ async def test_service_holds_a_class_and_a_class_logs_to_its_service(cluster, tm
     await until(logs, lambda found: any(b"OSError: the secret" in each for each in found))
 
 
+@pytest.mark.guarantee("tenant-actors")
 @pytest.mark.slow
 async def test_tenants_have_their_own_classes_keys_and_quotas(cluster):
     policy = cluster.policy(eve='grant = "tenant"\nlimits = { store = "20KiB" }')
@@ -437,6 +443,7 @@ async def test_description_hides_a_key_that_another_account_has_lent(cluster):
     assert "Cart/his secret" in repr(await (await (await bob.reached()).find(his.pid)).describe())
 
 
+@pytest.mark.guarantee("tenant-actors")
 async def test_account_that_loses_its_grant_loses_its_keys_at_once(cluster):
     bob = await cluster.connect("bob")
     cart = (await bob.actors.register(Cart))["a"]
@@ -474,6 +481,7 @@ class Forger:
         keyed.emit(1)
 
 
+@pytest.mark.guarantee("durable-actors", "actor-keys")
 async def test_node_refuses_what_a_forged_turn_returns(node):
     forgers = await node.actors.register(Forger)
     for what in (

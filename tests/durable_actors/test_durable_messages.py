@@ -243,6 +243,7 @@ async def test_full_store_delays_a_message_without_using_its_attempts(node, monk
     assert await until(boxes["a"].read) == ["x" * 5000]
 
 
+@pytest.mark.guarantee("durable-actors")
 async def test_message_needs_a_grant_that_allows_it(node):
     boxes = await node.actors.register(Box)
     held = {"one": wetware.leash(boxes["x"], only=["put"]), "all": boxes, "other": len}

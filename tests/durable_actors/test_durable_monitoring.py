@@ -82,6 +82,7 @@ async def test_metrics_count_turns_and_never_fall(cluster):
     assert (after["turns_total"], after["failed_messages"]) == (found["turns_total"], 0)
 
 
+@pytest.mark.guarantee("tenant-actors")
 @pytest.mark.parametrize("cluster", [2], indirect=True)
 async def test_reports_add_up_the_nodes_and_tenants_see_only_their_own(cluster):
     bob, eve = [await cluster.connect(name) for name in ("bob", "eve")]

@@ -20,7 +20,7 @@ from wetware.durable_actors.core import routing, turn
 from wetware.durable_actors.core.records import Message
 from wetware.durable_actors.node import class_host, sweeper
 
-pytestmark = pytest.mark.interpreted
+pytestmark = [pytest.mark.interpreted, pytest.mark.search]
 MAX_SEEDS_TO_FIND_A_VIOLATION = 400
 
 

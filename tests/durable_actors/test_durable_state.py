@@ -130,6 +130,7 @@ async def test_supported_types_and_sharing_survive_between_calls(node):
     assert await sample.problems() == []
 
 
+@pytest.mark.guarantee("actor-keys")
 @guest_test
 async def test_only_a_sandbox_opens_a_stored_state(node, monkeypatch):
     samples = await node.actors.register(Sample)

@@ -37,6 +37,8 @@ from wetware.errors import (
 )
 from wetware.work.core.replicas import ReadyReplica
 
+pytestmark = pytest.mark.search
+
 FENCE = 1
 
 

@@ -303,7 +303,7 @@ async def check_that_resources_level_off(soak, seconds):
     return grown
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(60 * MINUTES + 1800)
 async def test_hour_of_mishaps_loses_repeats_and_leaks_nothing(fleet, monkeypatch):
     mean_pauses = {"node": 15, "worker": 60, "client": 10, "release": 240}

@@ -26,7 +26,7 @@ def run(module, *arguments):
 @pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed")
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize(
-    ("count", "max_kills"), [(300, 1), pytest.param(10_000, 100, marks=pytest.mark.nightly)]
+    ("count", "max_kills"), [(300, 1), pytest.param(10_000, 100, marks=pytest.mark.soak)]
 )
 def test_each_item_is_processed_while_nodes_are_killed(monkeypatch, tmp_path, count, max_kills):
     skip_without_rust_sdk()

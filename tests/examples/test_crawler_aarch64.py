@@ -10,7 +10,7 @@ from team import build, ensure_interpreter
 from crawl import ROOT
 from wetware import Node
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.soak]
 
 
 @pytest.mark.timeout(3000)

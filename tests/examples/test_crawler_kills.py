@@ -21,7 +21,7 @@ def _interpreter():
     ensure_interpreter(build(ROOT / "build" / "crawler.pyz"))
 
 
-@pytest.mark.parametrize("pages", [SMALL, pytest.param(LARGE, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("pages", [SMALL, pytest.param(LARGE, marks=pytest.mark.soak)])
 async def test_every_page_of_a_large_site_is_fetched_once(tmp_path, pages):
     async with Crawls(tmp_path, THREE) as nodes:
         crawled = await nodes.crawl(Site(pages, silent=1))
@@ -42,7 +42,7 @@ async def test_every_page_of_a_large_site_is_fetched_once(tmp_path, pages):
 )
 @pytest.mark.parametrize(
     ("pages", "seed"),
-    [(SMALL, 1), *(pytest.param(LARGE, seed, marks=pytest.mark.nightly) for seed in (1, 2, 3))],
+    [(SMALL, 1), *(pytest.param(LARGE, seed, marks=pytest.mark.soak) for seed in (1, 2, 3))],
 )
 async def test_crawl_is_complete_when_nodes_are_killed(tmp_path, names, kills, pages, seed):
     async with Crawls(tmp_path, names) as nodes:

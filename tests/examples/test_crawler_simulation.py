@@ -17,7 +17,7 @@ from peer_workers import PeerWorkers
 
 from wetware.errors import BrokenError
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 ROOT = "http://h0.test/"
 

@@ -13,7 +13,7 @@ from team import build, ensure_interpreter
 
 from crawl import ROOT
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.soak]
 LASTING, *MORTAL = NAMES = ("anna", "bert", "cleo")
 LENGTH = float(os.environ.get("WW_TEST_SOAK", "1800"))
 

@@ -14,6 +14,8 @@ from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.wasi2.signatures import RESOURCES
 
+pytestmark = pytest.mark.search
+
 needs_heap = pytest.mark.skipif(mallinfo2 is None, reason="the C library does not report its heap's size")
 LAST, PAYLOAD, FIRST = Slot(RESULT), Slot(RESULT + 4), Slot(SLOTS)
 GLOBALS = "(global (mut i32) (i32.const 1))" * 5000
@@ -199,6 +201,7 @@ CASES = {
 }
 
 
+@pytest.mark.guarantee("host-memory")
 def test_every_resource_type_has_a_case():
     assert CASES.keys() >= RESOURCES - ONE_PER_PROCESS
 
@@ -222,6 +225,7 @@ def hold(child, name, **more):
     return found
 
 
+@pytest.mark.guarantee("host-memory")
 @needs_heap
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)

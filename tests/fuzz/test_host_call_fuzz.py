@@ -8,6 +8,8 @@ import pytest
 from fuzz_host_calls import CONFIGURATIONS, GUESTS, ROUNDS_PER_CHILD, configuration_of, run_rounds
 from heap_growth import mallinfo2
 
+pytestmark = pytest.mark.search
+
 FIRST_SEEDS = {name: index * ROUNDS_PER_CHILD for index, name in enumerate(CONFIGURATIONS)}
 
 
@@ -65,7 +67,7 @@ print("wetware.wasm.posix.python.calls" in sys.modules)
     assert subprocess.check_output([sys.executable, "-c", program]) == b"True\n"
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.parametrize("seed", range(60))
 def test_many_generated_guests_are_contained(seed):
     check(range(seed * ROUNDS_PER_CHILD, (seed + 1) * ROUNDS_PER_CHILD))

@@ -25,10 +25,13 @@ from wetware.wasm.runtime.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi2.interfaces import INTERFACES, PROVIDED_BY_WASMTIME
 from wetware.wasm.wasi2.signatures import FILE_ERROR, SIGNATURES
 
+pytestmark = pytest.mark.search
+
 FILES, HOST = "wasi:filesystem/types", "ww:guest/host"
 FUNCTIONS = [(interface, name) for interface, functions in SIGNATURES.items() for name in functions]
 
 
+@pytest.mark.guarantee("signatures")
 def test_every_function_has_a_signature_and_a_handler():
     ours = {
         name: set(functions) for name, functions in SIGNATURES.items() if name not in PROVIDED_BY_WASMTIME
@@ -36,6 +39,7 @@ def test_every_function_has_a_signature_and_a_handler():
     assert ours == {name: set(functions) for name, functions in INTERFACES.items()}
 
 
+@pytest.mark.guarantee("bounded-lists")
 def test_every_list_and_string_that_a_guest_passes_has_a_limit():
     def unlimited(kind):
         own = kind.kind in ("list", "string") and not kind.limit
@@ -74,6 +78,7 @@ WRITE = SIGNATURES[FILES]["ww-write"]
 SELF, TEXT, OFFSET = WRITE.parameters
 
 
+@pytest.mark.guarantee("signatures")
 @pytest.mark.parametrize(
     "signature",
     [
@@ -168,6 +173,7 @@ def tiny_interpreter(code, imports=""):
       (export "go-on" (func $run)))"""
 
 
+@pytest.mark.guarantee("signatures")
 async def test_interpreter_of_a_saved_session_is_checked_like_any_component(node, tmp_path):
     wrong = '(import "ww:guest/host" (instance (export "leave" (func (param "code" string)))))'
     with pytest.raises(ImportTypeError, match=r"ww:guest/host\.leave with the wrong type"):
@@ -213,6 +219,7 @@ class Calls(Script):
         return await (await node.spawn(self.guest.text.encode(), stdin=self.assemble(), dirs=dirs)).monitor()
 
 
+@pytest.mark.guarantee("bounded-lists")
 @ON_BOTH_NODES
 @pytest.mark.parametrize(("fill", "marker", "written"), [("a", ".", b"a"), ("f", "x", b"\xff")])
 async def test_huge_file_write_is_shortened_by_the_host(node, guest, tmp_path, fill, marker, written):
@@ -284,6 +291,7 @@ PRINTS_AND_GROWS = """(module
     (call $print)))"""
 
 
+@pytest.mark.guarantee("added-exports")
 @ON_BOTH_NODES
 @pytest.mark.parametrize("item", ["memory 0", "func 0", "global 0"])
 async def test_programs_own_export_is_never_used_as_the_hosts_output_buffer(node, item):
@@ -303,6 +311,7 @@ async def test_program_can_print_before_its_instance_exists(node):
     assert await process.stdout.read() == b"a\n" * 20 + b"b\n" * 10
 
 
+@pytest.mark.guarantee("offsets")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_host_calls_follow_a_64_bit_memory_that_moves(isolation):

@@ -16,7 +16,7 @@ from wetware import NotRunnableError
 from wetware.errors import BrokenError, RemoteError
 from wetware.wasm.unsafe.reflection import _PLAIN_KINDS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 COMPOUND = ("list", "record", "tuple", "variant", "option", "result")
 STRANGERS = [None, True, -1, 256, 1 << 64, 1 << 2000, 0.5, 1e300, math.inf, "", "a", "\ud800", b"x", [], [[]]]
@@ -82,6 +82,7 @@ def mutated(rng, value):
     return rng.choice(STRANGERS)
 
 
+@pytest.mark.guarantee("component-values")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 @pytest.mark.seeds(range(2000), quick=4)
 async def test_generated_types_and_values_are_passed_or_refused(isolation, seed):

@@ -12,9 +12,11 @@ from parser_targets import TARGETS, link, validation_error
 from wetware.wasm.component.fast_calls import rewrite_with_fast_calls
 from wetware.wasm.runtime.engine import wat_to_wasm
 
+pytestmark = pytest.mark.search
+
 
 @pytest.mark.slow
-@pytest.mark.parametrize("inputs_per_target", [60, pytest.param(20_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("inputs_per_target", [60, pytest.param(20_000, marks=pytest.mark.soak)])
 def test_mutated_inputs_are_accepted_or_refused_with_a_library_error(inputs_per_target):
     driver, inputs = Path(__file__).with_name("fuzz_parsers.py"), inputs_per_target * len(TARGETS)
     done = subprocess.run(

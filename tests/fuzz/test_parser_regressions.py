@@ -31,6 +31,8 @@ from wetware.wasm.python.sent_interpreter import InvalidInterpreterError, _parse
 from wetware.wasm.python.session_format import InvalidSessionError, decode
 from wetware.wasm.runtime.engine import wat_to_wasm
 
+pytestmark = pytest.mark.search
+
 
 def binary(text):
     return wat_to_wasm(text.encode())

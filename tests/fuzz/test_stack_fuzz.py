@@ -26,6 +26,8 @@ from wetware.wasm.python.stack_layout import StackLayout, find_layout, layout_of
 from wetware.wasm.python.stack_reader import MAX_LINE_TABLE_BYTES, MAX_VISITS, walk
 from wetware.wasm.unsafe.memory import Buffer
 
+pytestmark = pytest.mark.search
+
 PROGRAM = """\
 import asyncio, threading
 async def rows():
@@ -99,6 +101,7 @@ async def stuck(shared_node, tmp_path):
         return Buffer(loan.read(0, loan.size)), process.fiber.program.runner.parts
 
 
+@pytest.mark.guarantee("stacks")
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.seeds(range(100), quick=1)
 def test_walk_of_fuzzed_memory_is_bounded_and_printable(stuck, seed):
@@ -156,6 +159,7 @@ def test_fuzzed_image_gives_a_layout_or_none(stuck, seed):
             checked_walk(memory, layout)
 
 
+@pytest.mark.guarantee("stacks")
 @pytest.mark.seeds(range(100), quick=2)
 def test_fuzzed_reply_of_a_worker_gives_a_bounded_stack_or_a_refusal(seed):
     random_ = random.Random(seed)

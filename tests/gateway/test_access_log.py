@@ -3,6 +3,7 @@
 import json
 import math
 
+import pytest
 from gateways import running_gateway
 from guests_fixtures import PYTHON_GUESTS
 from waiting import until
@@ -15,6 +16,7 @@ async def lines_of(path, count):
     return [json.loads(each) for each in path.read_text().splitlines()]
 
 
+@pytest.mark.guarantee("access-log")
 async def test_access_log_has_the_account_and_no_token_or_whole_id(tmp_path):
     log = tmp_path / "access.log"
     async with running_gateway(tmp_path, access_log=log) as gateway, gateway.client() as http:

@@ -107,13 +107,13 @@ async def run_suite(gateway, python, folder, source, *options):
     return re.findall(r"\d+ (?:passed|skipped|xfailed)", printed.splitlines()[-1])
 
 
-@pytest.mark.nightly
+@pytest.mark.upstream
 async def test_langchain_sandbox_suite(gateway, python, tmp_path):
     options = "-p", "pytest_asyncio.plugin", "--asyncio-mode=auto"
     assert await run_suite(gateway, python, tmp_path, LANGCHAIN, *options) == ["86 passed"]
 
 
-@pytest.mark.nightly
+@pytest.mark.upstream
 async def test_pydantic_ai_workspace_suite(gateway, python, tmp_path):
     summary = await run_suite(gateway, python, tmp_path, PYDANTIC_AI, "-p", "anyio.pytest_plugin")
     assert summary == ["47 passed", "1 skipped"]  # that rule is for backends with `realpath`

@@ -50,6 +50,7 @@ async def value(http, sandbox, source):
     return (await execute(http, sandbox, source))[-1]["text"]
 
 
+@pytest.mark.guarantee("e2b-routes")
 async def test_sandbox_without_internet_gets_no_grant_after_any_start(tmp_path, monkeypatch):
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(make_wheel(tmp_path, "leaf", files={"leaf.py": ""})))
@@ -84,6 +85,7 @@ async def test_sandbox_without_internet_gets_no_grant_after_any_start(tmp_path, 
         assert "belongs to a sandbox with internet" in refused.text
 
 
+@pytest.mark.guarantee("e2b-routes")
 async def test_variable_of_the_client_overrides_the_template_but_not_a_secret(gateway):
     source = "import os; ' '.join(map(os.getenv, ['MODE', 'TOKEN', 'HOME', 'USER']))"
     table = {**SHARED, "env": {"MODE": "template", "HOME": "/tmp"}, "secrets": {"TOKEN": "mail"}}

@@ -92,6 +92,7 @@ async def test_revocation_gives_its_reason_and_breaks_the_response(gateway, monk
                 await anext(lines)
 
 
+@pytest.mark.guarantee("e2b-routes")
 @pytest.mark.slow
 async def test_variables_reach_no_other_call_command_or_saved_state(gateway):
     show, secret = "import os; print(os.getenv('KEY'))", {"KEY": "hunter2"}
@@ -152,6 +153,7 @@ async def test_disconnecting_interrupts_the_code_and_keeps_the_variables(gateway
         assert (await execute(http, access, "x"))[-1]["text"] == "5"
 
 
+@pytest.mark.guarantee("e2b-routes")
 @pytest.mark.slow
 async def test_what_is_outside_the_subset_is_refused(gateway):
     async with gateway.client() as http:
@@ -198,6 +200,7 @@ async def test_listing_is_filtered_and_paged_by_age(gateway):
     assert "x-next-token" not in second.headers
 
 
+@pytest.mark.guarantee("e2b-routes")
 async def test_no_e2b_route_reaches_the_sandbox_of_another_account(gateway):
     fields = {"code": "1", "path": "a", "source": "a", "destination": "b", "signal": "SIGNAL_SIGKILL"}
     fields |= {"process": {"cmd": "python", "pid": 2}, "input": {"stdin": ""}}

@@ -89,6 +89,7 @@ async def test_failed_upload_changes_nothing(gateway, isolation):
         assert await box.value("open('large', 'rb').read() == b'3' * (7 << 20)") == "True"
 
 
+@pytest.mark.search
 @pytest.mark.slow
 async def test_no_file_is_partly_written_whenever_the_node_or_the_space_is_lost(gateway, monkeypatch):
     await gateway.admin.set_template("default", {"accounts": "all", "limits": {"files": "2MiB"}})

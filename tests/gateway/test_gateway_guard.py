@@ -66,6 +66,7 @@ def head(gateway, *lines, path="/probe"):
     return "\r\n".join([*first, *lines, "", ""]).encode()
 
 
+@pytest.mark.guarantee("tokens")
 async def test_every_route_but_the_health_check_needs_a_valid_token(gateway):
     apps = (gateway.server.api, {}), (gateway.server.ports, {"e2b-sandbox-id": "a"})
     routes = [(route, headers) for app, headers in apps for route in routes_of(app)]
@@ -145,6 +146,7 @@ async def test_access_token_reaches_only_its_sandbox(gateway):
         assert (await http.post("/run_code", json={"code": "1", "language": "python"})).status_code == 501
 
 
+@pytest.mark.guarantee("http-requests")
 async def test_foreign_hosts_and_origins_are_refused(tmp_path):
     names = {"domain": "box.test:8443", "allow_host": ("lb.test",), "allow_origin": ("https://app.test",)}
     async with running_gateway(tmp_path, **names) as gateway, gateway.client() as http:
@@ -159,6 +161,7 @@ async def test_foreign_hosts_and_origins_are_refused(tmp_path):
                 assert (await http.get("/probe", headers={name: value})).status_code == status, value
 
 
+@pytest.mark.guarantee("http-requests")
 async def test_large_bodies_and_headers_are_refused_before_they_are_complete(tmp_path):
     async with running_gateway(tmp_path, max_body=100, max_upload=200) as gateway, gateway.client() as http:
         add_probes(gateway)
@@ -292,6 +295,7 @@ async def test_unfinished_request_times_out(tmp_path, part):
             assert (await reader.readline())[9:12] == (b"408" if part == "body" else b"")
 
 
+@pytest.mark.guarantee("revoked-tokens")
 @pytest.mark.parametrize("sandbox", ["", "abc"])
 async def test_revocation_in_the_store_ends_open_streams(gateway, sandbox):
     streams = add_probes(gateway)
@@ -313,6 +317,7 @@ async def test_failure_of_a_route_is_logged_but_not_sent(gateway, caplog):
     assert "a confidential detail" in caplog.text
 
 
+@pytest.mark.guarantee("http-requests")
 @pytest.mark.parametrize("address", ["0.0.0.0:0", "*:0"])
 def test_listening_beyond_loopback_needs_tls_or_a_proxy(address):
     with pytest.raises(LocalError, match="--behind-proxy"):

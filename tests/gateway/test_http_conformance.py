@@ -281,6 +281,7 @@ async def check(case, server, offer, *, apart):
         assert (status, body) == ((200, b"again") if is_open else (None, b""))
 
 
+@pytest.mark.guarantee("framing")
 @pytest.mark.parametrize("name", CASES)
 @pytest.mark.parametrize("server", ["gateway", "port", "serving", "admin"])
 async def test_server_follows_the_rfcs_with_and_without_an_offer_to_upgrade(servers, server, name, caplog):

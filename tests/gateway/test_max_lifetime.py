@@ -17,6 +17,7 @@ async def set_lifetime(gateway, **keys):
     await gateway.admin.set_template("default", {"accounts": "all", "isolation": "shared", **keys})
 
 
+@pytest.mark.guarantee("lifetimes")
 @pytest.mark.slow
 async def test_lifetime_is_fixed_at_creation_and_no_request_extends_it(gateway):
     async def post(path, key="", **body):

@@ -132,6 +132,7 @@ async def test_client_learns_that_its_template_is_missing(gateway):
     assert raised.group_contains(MCPError, match="no template 'none'")
 
 
+@pytest.mark.guarantee("mcp-sessions")
 async def test_mcp_reaches_only_the_sessions_resources_and_templates_of_its_account(gateway):
     token = await gateway.new_token()
     await gateway.admin.set_template("own", {"accounts": [gateway.account], "isolation": "shared"})

@@ -52,6 +52,7 @@ async def test_result_has_a_repr_only_if_json_hides_its_type(gateway, owner):
         assert [(each["value"], each["value_repr"]) for each in results] == list(cases.values())
 
 
+@pytest.mark.guarantee("token-work")
 async def test_token_reaches_only_the_work_and_the_approvals_of_its_account(gateway, owner):
     await owner.functions.register(ORDER)
     await (await owner.jobs("q")).use("item")

@@ -23,6 +23,7 @@ def outward(*headers, is_private=False):
     return outward_headers(list(headers), has_length=True, is_private=is_private)
 
 
+@pytest.mark.guarantee("pages")
 def test_application_gets_its_own_credentials_but_none_of_the_gateway():
     token = Credential.generate()
     own = {"authorization": "Bearer own", "x-api-key": "own", "x-access-token": "own", "cookie": "a=1"}
@@ -39,6 +40,7 @@ def test_headers_that_connection_names_pass_in_neither_direction():
     assert outward(*named) == outward()
 
 
+@pytest.mark.guarantee("framing")
 def test_connection_cannot_remove_a_header_that_the_gateway_sets_or_relies_on():
     needed = {"host": "a", "x-forwarded-for": "10.0.0.1", "x-forwarded-proto": "https"}
     assert inward({"connection": ", ".join(needed), **needed}, behind_proxy=True) == needed
@@ -47,6 +49,7 @@ def test_connection_cannot_remove_a_header_that_the_gateway_sets_or_relies_on():
     assert outward(naming, length, is_private=True) == outward(length, is_private=True)
 
 
+@pytest.mark.guarantee("visitors")
 def test_only_a_proxy_can_state_the_address_of_a_visitor():
     claimed = {"x-forwarded-for": "10.0.0.1", "x-forwarded-proto": "https"}
     others = dict.fromkeys(["x-forwarded-host", "x_forwarded_for", "forwarded", "x-real-ip"], "10.0.0.2")
@@ -54,6 +57,7 @@ def test_only_a_proxy_can_state_the_address_of_a_visitor():
     assert inward(claimed | others, behind_proxy=True) == claimed
 
 
+@pytest.mark.guarantee("pages")
 def test_application_cannot_reach_its_neighbours_or_the_proxy_with_a_header():
     names = b"X-Accel-Redirect X-Accel-Buffering X-Sendfile Clear-Site-Data Alt-Svc Connection Upgrade"
     assert outward(*((name, b"x") for name in names.split())) == outward()
@@ -76,6 +80,7 @@ def test_public_ports_is_not_taken_from_text():
         Template.parse({"accounts": "all", "public_ports": "false"})
 
 
+@pytest.mark.guarantee("private-ports")
 async def test_node_gives_a_traffic_token_only_the_ports_of_its_sandbox(gateway):
     node, token = gateway.node.features.tokens.service(), Credential.parse(gateway.token)
     traffic, access = token.traffic_token(BOX), token.access_token(BOX)
@@ -88,6 +93,7 @@ async def test_node_gives_a_traffic_token_only_the_ports_of_its_sandbox(gateway)
         assert await node.visit(None, text, sandbox) == {}
 
 
+@pytest.mark.guarantee("pages")
 async def test_host_name_of_a_page_reaches_no_route(gateway):
     traffic = Credential.parse(gateway.token).traffic_token(BOX)
     page = {"host": f"8000-{BOX}.localhost"}

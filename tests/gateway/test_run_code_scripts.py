@@ -196,6 +196,7 @@ async def test_template_with_a_capability_keeps_top_level_await(gateway):
         assert (await run_code(http, code, "/templates/tools/run_code"))["stdout"] == "1 True /script.py\n"
 
 
+@pytest.mark.guarantee("http-requests")
 @pytest.mark.slow
 async def test_requested_memory_holds_up_to_the_limit_of_the_template(tmp_path):
     policy = Policy("allow", Grant(everything=True, limits=AccountLimits(memory=600 << 20)))
@@ -244,6 +245,7 @@ async def test_a_million_numbers_are_read_and_printed(gateway, path):
         assert (run["return_code"], run["stdout"] == numbers[: 19 * 50_000]) == (0, True), run["message"]
 
 
+@pytest.mark.guarantee("http-requests")
 @pytest.mark.slow
 async def test_only_input_and_files_may_exceed_the_limit_on_bodies(tmp_path):
     """Parsing costs time and memory for each value, and far less for the content of a string."""

@@ -143,6 +143,7 @@ async def test_only_requests_with_the_same_token_template_and_label_share_a_work
     assert len(set(workers)) == 7
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 async def test_sandbox_shares_no_worker_even_if_the_policy_asks_for_reuse(tmp_path, monkeypatch):
     keys, run = [], IsolatedGuest.run_in_worker

@@ -164,6 +164,7 @@ async def test_application_sees_no_token_and_answers_its_own_preflight(gateway, 
     assert (answer.text[:7], "access-control-allow-origin" in answer.headers) == ("OPTIONS", False)
 
 
+@pytest.mark.guarantee("pages")
 async def test_hostile_response_gives_502_and_never_a_second_response(gateway, site, caplog):
     for response in [
         b"SSH-2.0\r\n",
@@ -199,6 +200,7 @@ async def test_fault_of_the_gateway_on_a_page_counts_as_a_failure(gateway, site,
         await until(lambda: server._guard.outcomes["failed"])
 
 
+@pytest.mark.guarantee("visitors")
 async def test_trailer_is_no_header(gateway, site):
     lines = "x-forwarded-for: proxied", "transfer-encoding: chunked", "connection: close"
     body = b"1\r\na\r\n0\r\nx-forwarded-for: forged\r\nhost: forged\r\n\r\n"
@@ -233,6 +235,7 @@ async def test_bodies_of_visitors_have_no_budget_for_uploads(gateway, site):
     assert found == [b"200"] * 4 + [b"429"]
 
 
+@pytest.mark.guarantee("pages")
 async def test_websocket_passes_both_ways_and_no_other_upgrade_hides_a_request(gateway, site):
     async with raw(gateway.server, site, "/socket", *UPGRADE) as (reader, writer):
         assert (await reader.readuntil(b"\r\n\r\nhello")).startswith(b"HTTP/1.1 101 ")
@@ -257,6 +260,7 @@ async def test_malformed_input_adds_no_refusal_to_a_response_that_has_begun(gate
         assert await rest_of(reader) == b""
 
 
+@pytest.mark.guarantee("private-ports")
 async def test_port_is_private_and_its_token_opens_nothing_else(gateway, site):
     token = await gateway.admin.create_token("brief", gateway.account)
     box = await create(gateway, "default", server=SCRIPTED, headers={"x-api-key": token.secret})
@@ -285,6 +289,7 @@ async def test_port_is_private_and_its_token_opens_nothing_else(gateway, site):
     await box.kept.kill()
 
 
+@pytest.mark.guarantee("private-ports")
 async def test_only_a_new_sandbox_with_a_random_id_and_all_consents_is_public(gateway):
     """A public sandbox without a server gives 502, and any other 403."""
     await gateway.admin.set_template("changing", {**PUBLIC, "public_ports": False})
@@ -346,6 +351,7 @@ async def test_visitor_gets_502_only_if_nothing_runs_that_could_respond(gateway,
     await box.kept.kill()
 
 
+@pytest.mark.guarantee("visitors")
 async def test_visitor_neither_wakes_a_sandbox_nor_extends_its_life(gateway):
     box = await create(gateway, "public", server=SCRIPTED)
     before = (await box.kept.info()).expires, awake(gateway, box).life.last_used
@@ -373,6 +379,7 @@ async def test_visitor_neither_wakes_a_sandbox_nor_extends_its_life(gateway):
         assert await rest_of(reader) == b""
 
 
+@pytest.mark.guarantee("visitors")
 async def test_visitors_use_up_neither_the_requests_nor_the_connections_of_the_owner(
     gateway, site, monkeypatch
 ):
@@ -396,6 +403,7 @@ async def test_visitors_use_up_neither_the_requests_nor_the_connections_of_the_o
     await until(lambda: status(gateway, site), lambda found: found == 200)
 
 
+@pytest.mark.guarantee("visitors")
 async def test_abandoned_and_idle_requests_end_at_both_sides(gateway, site, request):
     gc.disable()  # a reference cycle must not keep a connection
     request.addfinalizer(gc.enable)
@@ -419,6 +427,7 @@ async def test_abandoned_and_idle_requests_end_at_both_sides(gateway, site, requ
     await until(lambda: len(worker._streams), lambda count: count == 3)  # those of the server's command
 
 
+@pytest.mark.guarantee("visitors")
 async def test_unread_response_counts_until_it_is_taken(gateway, site):
     response = b"HTTP/1.1 200 OK\r\ncontent-length: 60000\r\n\r\n" + b"a" * 60_000
     async with second_gateway(gateway) as server:
@@ -447,6 +456,7 @@ Promise.allSettled(%r.map(url => fetch(url).then(answer => answer.text())))
 </script>"""
 
 
+@pytest.mark.guarantee("pages")
 @NEEDS_BROWSER
 async def test_browser_shows_a_page_that_can_read_neither_the_api_nor_another_sandbox(
     gateway, site, tmp_path

@@ -89,6 +89,7 @@ async def world(tmp_path, monkeypatch, request):
             yield SimpleNamespace(**locals())
 
 
+@pytest.mark.guarantee("revoked-tokens")
 async def test_work_spreads_over_suitable_nodes_and_each_checks_the_token(world):
     await world.add_node()
     await world.add_node(

@@ -83,6 +83,7 @@ async def test_failures_of_the_node_are_repeated_or_get_504(tmp_path, monkeypatc
             assert (await post(http)).json() == {"code": 504, "message": message}
 
 
+@pytest.mark.guarantee("http-requests")
 @pytest.mark.slow
 @pytest.mark.parametrize("queue_timeout", [0, 250])
 async def test_stalled_run_is_repeated_only_if_it_can_have_had_no_effect(

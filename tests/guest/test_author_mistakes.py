@@ -106,6 +106,7 @@ NETWORK = (
 )
 
 
+@pytest.mark.guarantee("environment-and-network")
 @pytest.mark.parametrize(
     "source",
     [

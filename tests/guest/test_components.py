@@ -106,6 +106,7 @@ async def test_clocks_return_plausible_times(node, command):
     assert await ran(node, command, "clock", str(time.time())) == (Exited(0), "True True\n")
 
 
+@pytest.mark.search
 async def test_randomness_differs_between_processes(node, command):
     first, second = [(await ran(node, command, "random"))[1] for _ in range(2)]
     assert not set(first.split()) & set(second.split())
@@ -228,6 +229,7 @@ async def test_truncated_component_is_refused(node):
         await node.load(whole[:8])
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_corrupted_component_parses_or_raises_a_library_error():
     whole = wat_to_wasm(returning("(i32.const 0)"))

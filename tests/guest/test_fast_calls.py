@@ -140,6 +140,7 @@ def test_unrecognized_calls_are_left_unchanged(old, new):
     assert b"ww-blocking-read" not in quick or b"ww-blocking-write-and-flush" not in quick
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_rewriting_a_corrupted_component_raises_no_error():
     source, chosen = echo(), random.Random(7)

@@ -121,6 +121,7 @@ def test_unrecognized_component_is_left_unchanged(change):
     assert merge_core_modules(source) is source
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_merging_the_modules_of_a_corrupted_component_raises_no_error():
     source, chosen = linked(), random.Random(3)

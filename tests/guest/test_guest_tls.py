@@ -120,6 +120,7 @@ def run_cases(node, ports, tmp_path):
     return run
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("kind", [pytest.param("accepted", marks=pytest.mark.slow), "refused"])
 async def test_tls_settings_have_the_same_effect_as_in_cpython(run_cases, ports, tmp_path, kind):
     native = runpy.run_path(CASES)
@@ -131,6 +132,7 @@ async def test_tls_settings_have_the_same_effect_as_in_cpython(run_cases, ports,
     assert result.value == expected, result.stderr
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize(
     ("source", "said"),
     [
@@ -153,6 +155,7 @@ async def test_tls_that_the_node_cannot_provide_is_refused(run_cases, source, sa
     assert said in last
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("reply", [b"HTTP/1.1 101 Switching Protocols\r\n\r\n", b""], ids=["upgrade", "echo"])
 async def test_peer_cannot_confirm_tls_and_never_reads_the_data(node, reply):
     received = bytearray()
@@ -192,6 +195,7 @@ async def test_nodes_authorities_count_only_if_the_program_loads_the_defaults(
     assert (await run_cases(source, env=env)).value[0] == "accepted"
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("limit", ["cpu", "memory"])
 async def test_nodes_tls_work_counts_towards_the_guests_limits(run_cases, monkeypatch, limit):
     if limit == "cpu":
@@ -215,6 +219,7 @@ async def test_ended_connections_are_refunded_without_a_garbage_collection(run_c
     assert result.ok, result.reason
 
 
+@pytest.mark.guarantee("tls")
 async def test_processes_share_no_tls_context(run_cases, monkeypatch):
     create, created = tls_settings.TlsSettings.create_context, []
     monkeypatch.setattr(
@@ -265,6 +270,7 @@ async def sites(authority):
         yield [f"*.site.test:443={secure.at}", f"*.site.test:80={plain.at}"]
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("leashed", [False, True])
 async def test_with_both_grants_only_requests_with_secret_headers_use_the_proxy(
     node, authority, sites, leashed
@@ -345,6 +351,7 @@ link.makefile().read()
     assert received.endswith("secret")
 
 
+@pytest.mark.guarantee("tls")
 async def test_proxy_never_trusts_a_guests_authority(node, authority, sites):
     http = Http(*sites, secrets={"api.site.test": {"X-Key": "secret"}})
     result = await node.run(
@@ -358,6 +365,7 @@ WRAP = (
 )
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize(
     ("source", "said"),
     [

@@ -65,6 +65,7 @@ log
 """
 
 
+@pytest.mark.guarantee("memory-requests")
 @pytest.mark.slow
 @pytest.mark.seeds(range(100), quick=3)
 @pytest.mark.parametrize("folder", ["/tmp", "/data"])
@@ -119,6 +120,7 @@ class Guest(SimpleNamespace):
         return self.memory.read_u32(0) != hostcall.MemoryFunction.DECLINED
 
 
+@pytest.mark.guarantee("memory-requests")
 @pytest.mark.parametrize(
     ("address", "request_", "problem"),
     [
@@ -139,6 +141,7 @@ def test_invalid_request_ends_only_its_process(monkeypatch, address, request_, p
     assert not guest.written
 
 
+@pytest.mark.guarantee("memory-requests")
 def test_request_is_declined_for_a_process_that_is_ending(monkeypatch):
     running, ending = (Guest("write-stream", 64, 1, 128, 2) for _ in range(2))
     ending.ending = Trapped("killed")

@@ -231,6 +231,7 @@ async def test_folder_and_its_archive_have_the_same_cid(node, tmp_path):
 # --- isolation between processes ---
 
 
+@pytest.mark.search
 async def test_randomness_differs_between_processes(run):
     source = """
         import random, secrets, uuid
@@ -475,6 +476,7 @@ def test_damaged_archives_are_refused():
         unbundle(archive(**{"other.py": ""}))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     "method", [zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA]
 )

@@ -40,6 +40,7 @@ async def test_changes_that_a_process_makes_to_a_module_are_invisible_to_later_p
         assert await run_python(source, str(number)) == (Exited(0), "4000\n", "")
 
 
+@pytest.mark.guarantee("reused-memory")
 async def test_input_that_a_program_reads_while_it_is_loaded_never_reaches_a_later_process(node, tmp_path):
     (tmp_path / "encodings").mkdir()
     (tmp_path / "__main__.py").write_text("# coding: own\nimport sys\nprint(sys.seen)")

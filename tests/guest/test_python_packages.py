@@ -11,7 +11,7 @@ from wetware.packages.build import build
 from wetware.process.reasons import Exited
 from wetware.services.http.capability import Http
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.upstream]
 
 PROGRAMS = {
     "jinja2 pyyaml": (

@@ -79,7 +79,7 @@ def packages_for(client):
 @pytest.mark.parametrize(
     "client",
     [
-        pytest.param(name, marks=pytest.mark.slow if name == "pg8000" else pytest.mark.nightly)
+        pytest.param(name, marks=pytest.mark.slow if name == "pg8000" else pytest.mark.upstream)
         for name in CLIENTS
     ],
 )
@@ -144,7 +144,7 @@ assert importlib.util.find_spec("greenlet") is None
 
 @pytest.mark.parametrize(
     "version",
-    [pytest.param(">=2.1", marks=pytest.mark.slow), pytest.param("==2.0.*", marks=pytest.mark.nightly)],
+    [pytest.param(">=2.1", marks=pytest.mark.slow), pytest.param("==2.0.*", marks=pytest.mark.upstream)],
 )
 async def test_sqlalchemys_asyncio_layer_survives_cancellation(node, version):
     result = await node.run(SQLALCHEMY, packages=[f"sqlalchemy[asyncio]{version}", "aiosqlite"])

@@ -31,6 +31,7 @@ async def run_function(node, body, answers=None):
         return begun.stdout, await python.run("result()")
 
 
+@pytest.mark.guarantee("approvals")
 @pytest.mark.slow
 async def test_pending_approval_raises_when_it_is_tested_for_truth(node):
     for test in ("approve('ada', '?')", "not approve('ada', '?')", "all([approve('ada', '?')])"):

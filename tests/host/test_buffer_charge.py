@@ -76,6 +76,7 @@ HOARDS = {
 }
 
 
+@pytest.mark.guarantee("host-memory")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 @pytest.mark.parametrize("kind", HOARDS)
@@ -103,6 +104,7 @@ async def test_charge_covers_what_a_connection_keeps_alive(kind, isolation):
         assert process.executor.memory.committed == 0
 
 
+@pytest.mark.guarantee("host-memory")
 @ON_BOTH_NODES
 @pytest.mark.parametrize("limit", ["memory", "total_memory"])
 async def test_process_is_ended_if_its_buffers_exceed_a_limit(node_class, limit, monkeypatch):

@@ -1,5 +1,6 @@
 """The replies that clients leave unread count towards the node's memory."""
 
+import pytest
 from waiting import until
 
 from wetware.capnp.rpc.core.limits import Limits
@@ -12,6 +13,7 @@ from wetware.wasm.memory.node_memory import FREE_SHARED_BYTES, NodeMemory
 MIB = 1 << 20
 
 
+@pytest.mark.guarantee("waiting-calls")
 async def test_unread_replies_of_all_clients_share_the_free_memory(monkeypatch):
     monkeypatch.setattr(client_backlogs, "MEASURE_INTERVAL_SECONDS", 0)
     memory = NodeMemory(40 * MIB)

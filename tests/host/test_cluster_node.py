@@ -159,6 +159,7 @@ async def test_draining_node_refuses_new_processes_and_still_reports_exit_reason
         assert node.ps() == []
 
 
+@pytest.mark.guarantee("cluster-key")
 async def test_listening_beyond_loopback_requires_a_cluster_key(place):
     with pytest.raises(LocalError, match="ww cluster key create"):
         await place.start(listen="0.0.0.0:0")

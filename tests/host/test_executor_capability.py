@@ -366,6 +366,7 @@ async def test_link_to_a_foreign_or_null_capability_fails(world):
 
 
 # --- the session is a guest's only authority ---
+@pytest.mark.guarantee("other-processes")
 async def test_executor_limited_to_a_process_subtree_cannot_see_or_link_to_processes_outside_it(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
@@ -443,6 +444,7 @@ async def test_child_limits_cannot_exceed_parent_limits(world):
     assert (entry.fiber.limits.memory, entry.fiber.limits.deadline) == (1 << 20, 1000)
 
 
+@pytest.mark.guarantee("resources")
 async def test_children_limit_is_enforced(world):
     _, view = await world.root(children=2)
     await spawn(view, SLEEP)

@@ -47,6 +47,7 @@ async def hoard(spawner, program, **spec):
     return held, None
 
 
+@pytest.mark.guarantee("ended-processes")
 @pytest.mark.parametrize(
     "spec", [{"stdout": "capture"}, {"stdout": "null", "args": ["x" * SIZE]}], ids=["output", "args"]
 )
@@ -62,6 +63,7 @@ async def test_tenant_pays_for_ended_processes_until_it_releases_them(node, spec
     await until(lambda: memory.committed == 0)
 
 
+@pytest.mark.guarantee("ended-processes")
 async def test_unread_output_of_ended_children_counts_towards_total_memory_and_is_not_lost(node):
     parent = await node.spawn(SLEEP, limits={"total_memory": 1 << 20})
     spawner = RemoteNode(Session.new(exec=ExecutorFacade(node.guests, parent)))

@@ -100,6 +100,7 @@ def test_deep_nesting_and_colliding_keys_are_refused_in_steps_too():
             finish(decoding(content))
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.parametrize("leashes", [0, 1, 2])
 async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
     def save(rows: list[Row]):
@@ -125,6 +126,7 @@ async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
     assert not steps.QUEUES
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
 async def test_large_result_is_encoded_in_steps_as_it_was_returned():
     rows, charges = [[1] for _ in range(10_000)], []
@@ -157,6 +159,7 @@ async def test_small_call_with_an_endless_check_can_be_cancelled():
     await turns_until(lambda: calls.take_reply(Mock(), 2) == "r42")
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
 @pytest.mark.parametrize("leashes", [0, 1, 2])
 @pytest.mark.parametrize("event", ["cancel", "kill", "revoke"])
@@ -229,6 +232,7 @@ async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_return
         assert (result.ok, seen) in [(True, [5000, 1]), *[(True, [5000])] * (how == "client")]
 
 
+@pytest.mark.guarantee("large-calls")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize("limit", ["cpu", "deadline"])
@@ -251,6 +255,7 @@ os._exit(0)
         await turns_until(lambda: not steps.QUEUES)
 
 
+@pytest.mark.guarantee("large-calls")
 async def test_account_gets_its_share_of_steps_however_many_inputs_another_has():
     def work(name):
         yield steps.BRIEF_VALUES
@@ -285,6 +290,7 @@ async def test_inputs_of_similar_size_are_decoded_one_at_a_time():
     assert "".join(order) == "acacbb"
 
 
+@pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
 @pytest.mark.parametrize("limit", ["cpu", "total_cpu"])
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])

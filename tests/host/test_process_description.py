@@ -93,6 +93,7 @@ async def test_grants_have_their_modes_hosts_methods_and_leashes(node, tmp_path)
     assert (grants["gone"].kind, grants["call"].kind) == ("broken", "function")
 
 
+@pytest.mark.guarantee("descriptions")
 async def test_hostile_names_are_escaped_and_long_lists_are_cut(node):
     capabilities = dict.fromkeys((f"{number}{HOSTILE}" for number in range(5000)), wetware.exported(print))
     async with await node.spawn(TALKER, name=HOSTILE, capabilities=capabilities) as process:

@@ -184,6 +184,7 @@ async def test_exits_displace_neither_crashes_nor_detached_processes_nor_quiet_a
         assert await last_stderr_lines(held) == ""
 
 
+@pytest.mark.guarantee("tenant-objects")
 async def test_retained_output_is_hidden_from_other_tenants_and_removed_on_revocation():
     async with Cluster() as cluster:
         served = cluster.nodes[0].guests

@@ -24,6 +24,7 @@ def names(session):
     return fields | {extra.name for extra in session.extra}
 
 
+@pytest.mark.guarantee("dialling")
 async def test_program_that_dials_gets_only_the_listed_capabilities(cluster):
     root, bob = await cluster.login("root"), await cluster.login("bob")
     here, there = (each.me.binary for each in cluster.clusters)
@@ -52,6 +53,7 @@ async def test_client_that_dials_keeps_its_work_and_administration(cluster):
         }
 
 
+@pytest.mark.guarantee("dialling")
 async def test_new_capability_is_withheld_from_programs_unless_its_extension_lists_it(cluster):
     class Mail(wetware.Extension):
         def capabilities(self, account, grant, *, introduced):

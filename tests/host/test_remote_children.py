@@ -60,6 +60,7 @@ async def spawn(cluster, parent, number=1, /, **spec):
     return acting_as(cluster, number, answer.started.pid, answer.process)
 
 
+@pytest.mark.guarantee("remote-children")
 async def test_remote_child_has_no_more_rights_than_its_parent(cluster):
     unrelated = await (await cluster.login("ada", 1)).node.spawn(SLEEPER)
     root = await start_root(cluster, limits={"memory": 8 * MIB, "cpu": 50, "subprocesses": 0})
@@ -147,6 +148,7 @@ async def test_remote_child_of_an_isolated_process_is_isolated(cluster):
     assert (await spawn(cluster, await start_root(cluster, isolation="process"))).process.isolated
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [0, 1], ids=["local", "remote"])
 async def test_child_shares_workers_only_as_far_as_its_parent_does(cluster, number):
@@ -178,6 +180,7 @@ async def test_leash_on_the_executor_also_holds_for_other_nodes(cluster):
         await spawn(cluster, root, executor=True)
 
 
+@pytest.mark.guarantee("remote-children")
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", ["kill", "revoke", "link"])
 async def test_descendants_end_with_the_root_although_they_are_still_held(cluster, cause):
@@ -231,6 +234,7 @@ async def test_supervisor_in_a_guest_reports_the_traceback_of_a_remote_child(clu
     assert output.endswith("{'bad': 1}\n")
 
 
+@pytest.mark.guarantee("remote-children")
 async def test_child_is_not_placed_on_a_member_that_the_policy_does_not_accept_as_a_node(cluster):
     here, there = cluster.clusters
     policy = cluster.policy()

@@ -8,7 +8,7 @@ from memory_cluster import SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware.errors import WetwareError
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 
 class World:

@@ -93,6 +93,7 @@ async def test_derived_capability_resumes_after_reconnection(two):
     assert list(gift.kept) == ["x"]
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize("call", ["take", "processing"])
 async def test_unacknowledged_value_returns_to_a_programs_channel_when_the_connection_is_cut(two, call):

@@ -18,7 +18,7 @@ from wetware.raft.node import Options, RaftNode
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.raft_capnp import Raft
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 THREE = (1, 2, 3)
 QUICK = Options(tick=0.02, timeout=1.0, send_timeout=1.0)

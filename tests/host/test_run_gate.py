@@ -133,6 +133,7 @@ async def test_long_runs_hold_up_neither_other_accounts_nor_sandboxes():
     assert node.started[-2:] == ["bob", "ada"]
 
 
+@pytest.mark.guarantee("loading")
 @in_virtual_time
 async def test_accounts_take_turns():
     node = FakeNode()

@@ -182,6 +182,7 @@ async def test_login_times_out_without_a_signature(place, monkeypatch):
             await terminal.login(account=Silent())
 
 
+@pytest.mark.guarantee("unauthenticated-limits")
 async def test_number_of_pending_logins_per_connection_is_limited(place):
     node = await place.start()
     gate = asyncio.Event()

@@ -44,6 +44,7 @@ async def test_two_nodes_share_one_process_and_either_wakes_it(tmp_path):
         await until(lambda: not any(node.ps() for node in cluster.nodes))
 
 
+@pytest.mark.guarantee("kept-sandboxes")
 @pytest.mark.usefixtures("_unaware_holder")
 async def test_save_that_outlasts_its_lease_changes_nothing(tmp_path, monkeypatch):
     async with kept_cluster(tmp_path) as cluster:

@@ -221,6 +221,7 @@ async def test_sandboxes_take_turns_within_the_accounts_processes_and_are_purged
         assert (await boxes.list(), blobs.usage().get(account, 0)) == ([], 0)
 
 
+@pytest.mark.guarantee("kept-sandboxes")
 async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp_path):
     async with kept_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ jobs = 1000, sandboxes = 2 }}") as cluster:
         cluster.templates |= {"short": {"step_limits": {"deadline": 0.05}}, "online": {"network": True}}
@@ -245,6 +246,7 @@ async def test_kept_sandbox_is_bound_by_its_template_and_its_accounts_policy(tmp
             await box.info()
 
 
+@pytest.mark.guarantee("kept-sandboxes")
 async def test_sandbox_id_gives_no_access(tmp_path):
     """Neither to another account, nor to the holder of the access to another sandbox."""
     async with kept_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:

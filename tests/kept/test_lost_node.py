@@ -47,6 +47,7 @@ class Counter:
                 await asyncio.sleep(0.2)
 
 
+@pytest.mark.search
 async def test_no_saved_state_is_lost_when_a_node_is_killed_under_load_or_stopped(fleet):
     places = [str(fleet.folder / f"node{number}") for number in range(3)]
     nodes = [fleet.start("--data", place, "--blobs", f"{place}-blobs") for place in places]

@@ -24,6 +24,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.timeout(1800),
     pytest.mark.usefixtures("real_timers"),
+    pytest.mark.search,
 ]
 
 ISOLATIONS = "shared", "process"
@@ -424,7 +425,7 @@ async def play(fleet, count, seed, steps):
     [
         pytest.param([SHORT_USE], id="short"),
         pytest.param([CHANGES, LIFECYCLE] * 2 + [RARE] * 2, id="medium", marks=pytest.mark.nightly),
-        pytest.param([CHANGES, LIFECYCLE] * 4 + [RARE] * 2, id="long", marks=pytest.mark.nightly),
+        pytest.param([CHANGES, LIFECYCLE] * 4 + [RARE] * 2, id="long", marks=pytest.mark.soak),
     ],
 )
 async def test_random_use_loses_no_files(fleet, seed, steps):
@@ -437,7 +438,7 @@ async def test_random_use_loses_no_files(fleet, seed, steps):
     [
         pytest.param([SHORT_FAULTS], id="short"),
         pytest.param([CHANGES, LIFECYCLE, RARE, FAULTS], id="medium", marks=pytest.mark.nightly),
-        pytest.param([CHANGES, LIFECYCLE, RARE, FAULTS] * 3, id="long", marks=pytest.mark.nightly),
+        pytest.param([CHANGES, LIFECYCLE, RARE, FAULTS] * 3, id="long", marks=pytest.mark.soak),
     ],
 )
 async def test_faults_on_three_nodes_lose_only_unsaved_changes_and_report_them(fleet, seed, steps):

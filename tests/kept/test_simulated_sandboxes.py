@@ -22,6 +22,8 @@ from wetware.sandbox.session import owner, requests
 from wetware.sandbox.session.launcher import Origin
 from wetware.sandbox.session.place import Then
 
+pytestmark = pytest.mark.search
+
 ADDRESS = Address("ada", "0" * 20)
 MAX_UNSAVED_SECONDS = 60
 """What the documentation promises for files."""

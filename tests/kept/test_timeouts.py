@@ -84,6 +84,7 @@ def test_restarts_neither_shorten_nor_restart_a_timeout(monkeypatch, shift):
     virtual_time.run(run())
 
 
+@pytest.mark.guarantee("lifetimes")
 @pytest.mark.parametrize("shift", [0, YEAR])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_lifetime_outlasts_no_pause_timeout_or_restart(monkeypatch, shift, restarts):

@@ -65,6 +65,7 @@ async def test_requests_stay_inside_the_prefix_and_the_probe_is_removed(s3, url)
     assert (await bucket.size("folder/name"), await bucket.size("absent")) == (7, None)
 
 
+@pytest.mark.guarantee("buckets")
 @pytest.mark.parametrize(
     ("failure", "cause"),
     [((503, "SlowDown"), "throttling"), ((400, "ExpiredToken"), "expired"), ((400, "Odd"), "status 400")],
@@ -121,6 +122,7 @@ def descendants(pid):
     return [*children, *(each for child in children for each in descendants(child))]
 
 
+@pytest.mark.guarantee("buckets")
 @pytest.mark.slow
 @pytest.mark.usefixtures("real_processes")
 async def test_credentials_reach_no_guest_worker_or_compiler(s3, tmp_path):

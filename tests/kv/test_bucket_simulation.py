@@ -33,6 +33,8 @@ from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
 
+pytestmark = pytest.mark.search
+
 ACCOUNTS = "ada", "bob"
 
 

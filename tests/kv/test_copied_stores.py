@@ -71,6 +71,7 @@ def test_first_write_after_all_replicas_went_back_exceeds_the_lost_ones(monkeypa
     simulated(monkeypatch, 1, 3, run)
 
 
+@pytest.mark.search
 def test_store_overtakes_an_abandoned_history_that_has_skipped(monkeypatch):
     async def run(world):
         await three_voters(world)

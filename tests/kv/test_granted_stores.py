@@ -22,6 +22,7 @@ async def remade(store, user):
     return Store(found["state"]) if found else None
 
 
+@pytest.mark.guarantee("granted-stores")
 @pytest.mark.slow
 async def test_store_is_remade_with_its_prefix_and_rights_until_its_account_is_revoked(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=TENANT) as cluster:
@@ -101,6 +102,7 @@ async def test_revocation_reaches_a_node_that_was_unreachable_at_first(tmp_path,
         assert "it was revoked" in await until(lambda: refusal_of(granted))
 
 
+@pytest.mark.guarantee("granted-stores")
 @pytest.mark.slow
 async def test_store_of_another_account_policy_or_cluster_or_on_a_leash_is_not_remade(tmp_path):
     leashed = f'{WRITER}\nleash.store = {{ only = ["get"] }}'
@@ -125,6 +127,7 @@ async def test_store_of_another_account_policy_or_cluster_or_on_a_leash_is_not_r
             assert await remade(store.capability, await other.login("ada")) is None
 
 
+@pytest.mark.guarantee("granted-stores")
 async def test_holder_that_claims_an_origin_gets_no_more_than_it_holds(tmp_path):
     async with tenant_cluster(tmp_path, ada=WRITER) as cluster:
         ada = await cluster.login("ada")

@@ -78,6 +78,7 @@ def everything(keyspace):
     return found, since
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     world = simulated(monkeypatch, 1, 3, lambda world: history(world, 2))
@@ -86,6 +87,7 @@ def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     assert world.blobs
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_same_seed_gives_the_same_history(monkeypatch):
     """With this seed, the store loses its quorum while several calls wait."""

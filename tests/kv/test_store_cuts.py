@@ -79,6 +79,7 @@ def wait_for_writes_without(fleet, host, cut_node):
     block_until(lambda: len(keys(fleet, host)) > before + 1)  # the latest write may be unacknowledged
 
 
+@pytest.mark.search
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("writers", "cuts", "pause"),

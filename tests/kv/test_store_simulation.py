@@ -21,7 +21,7 @@ from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.raft.testing import server, simulate
 from wetware.raft.testing.machine import KeyValueMachine
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 
 class Watcher:

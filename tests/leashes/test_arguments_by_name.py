@@ -32,6 +32,7 @@ def decorated(*args, **kwargs):
     return pay(*args, **kwargs)
 
 
+@pytest.mark.guarantee("approval-arguments")
 @pytest.mark.parametrize("function", [pay, decorated, partial(pay_as, "root")])
 async def test_rule_reads_an_argument_however_it_is_passed(function):
     seen = []
@@ -56,6 +57,7 @@ async def test_typed_leash_converts_the_argument():
     assert not (await call(leashed, "2027-01-02")).raised
 
 
+@pytest.mark.guarantee("approval-arguments")
 async def test_call_is_denied_if_the_name_is_unknown():
     outer = leash(leash(pay, max_calls=5).client, ask=lambda each: each["amount"] <= 100)
     reply = await call(outer, "ada", amount=1)
@@ -72,6 +74,7 @@ async def test_record_has_redacted_arguments_by_name():
     assert records[0].by_name == {"to": "ada", "amount": 5, "password": "…"}
 
 
+@pytest.mark.guarantee("approval-arguments")
 @pytest.mark.parametrize(
     "content",
     [b"[[", b'["ab",{}]', b'[["%b"],{}]' % (b"x" * MAX_ARGUMENT_BYTES)],

@@ -193,6 +193,7 @@ async def _start(world):
     world.child = (await world.nodes[0].load(world.path / "child.py")).cid.binary
 
 
+@pytest.mark.guarantee("authority")
 @pytest.mark.seeds(range(1, 61), quick=3)
 async def test_holder_causes_no_effect_that_its_grants_and_leashes_do_not_name(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(store_neighbours, "DISCOVERY_TIMEOUT_SECONDS", 0.1)

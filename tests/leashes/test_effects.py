@@ -28,6 +28,7 @@ def deny(_call):
     return False
 
 
+@pytest.mark.guarantee("leashes")
 def test_every_method_has_one_entry_in_the_effects_table():
     listed = []
     for heading, entries in EFFECTS.items():
@@ -60,6 +61,7 @@ async def store():
         yield node.guests.cap_store.local_client()._as(VersionedStore)
 
 
+@pytest.mark.guarantee("leashes")
 @pytest.mark.parametrize("kind", [CapStore, VersionedStore])
 @pytest.mark.parametrize(
     "rules", [{"max_calls": {"set": 0}}, {"ask": {"set": deny}}, {"only": ["set", "namespace"]}]
@@ -110,6 +112,7 @@ class TwoFaced(Dialer_Server):
         self.calls += 1
 
 
+@pytest.mark.guarantee("leashes")
 @pytest.mark.parametrize(
     ("rules", "allowed"),
     [
@@ -152,6 +155,7 @@ async def test_select_counts_as_a_send_and_does_not_unwrap_the_sent_value():
         await (await channel.receive()).send(value="x")
 
 
+@pytest.mark.guarantee("leashes")
 async def test_object_that_is_passed_through_itself_stays_leashed(store):
     held = leash(store, max_calls={"delete": 0})
     await held.client.set(id="x", cap=held.client.write_only().store)

@@ -53,6 +53,7 @@ async def start(node, executor, session, method="spawn"):
     return process, process.connection.session
 
 
+@pytest.mark.guarantee("leashed-executors")
 @pytest.mark.parametrize("method", ["spawn", "exec"])
 @pytest.mark.parametrize("route", ["direct", "narrowed", "nested", "dialled"])
 async def test_descendants_share_the_rules_and_counters_of_a_leashed_executor(
@@ -78,6 +79,7 @@ async def test_descendants_share_the_rules_and_counters_of_a_leashed_executor(
         await third.exec.ps()
 
 
+@pytest.mark.guarantee("leashed-executors")
 async def test_executor_stays_leashed_as_a_named_capability_and_in_a_store(cluster, executor):
     node, held = cluster.nodes[0], leash(executor, only=["spawn"], max_calls=1).client
     store = node.guests.cap_store.local_client()._as(CapStore)
@@ -161,6 +163,7 @@ async def test_revocation_reaches_a_childs_executor_and_what_it_obtained(cluster
             await call()
 
 
+@pytest.mark.guarantee("leashed-executors")
 @pytest.mark.parametrize("method", ["spawn", "exec"])
 async def test_capabilities_from_a_leash_stay_revocable_in_a_child(cluster, executor, method):
     node, held = cluster.nodes[0], leash(executor)
@@ -222,6 +225,7 @@ async def test_address_of_a_leashed_process_allows_links_but_no_way_around_the_l
     await until(lambda: process.reason is not None)
 
 
+@pytest.mark.guarantee("authority")
 @pytest.mark.parametrize("at", [0, 1])
 async def test_address_from_a_leash_ends_with_that_leash_and_no_other(cluster, executor, at):
     process = (await executor.spawn(request={"program": {"bytecode": SLEEP}})).process
@@ -244,6 +248,7 @@ async def test_address_from_a_leash_ends_with_that_leash_and_no_other(cluster, e
     await partner.link(other=copies.pop())
 
 
+@pytest.mark.guarantee("authority")
 async def test_holder_cannot_keep_an_address_by_leaving_its_lease_at_the_source(cluster, executor):
     process, partner = [
         (await executor.spawn(request={"program": {"bytecode": SLEEP}})).process for _ in "ab"

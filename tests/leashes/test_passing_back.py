@@ -82,6 +82,7 @@ async def pass_back(program, obtain, other):
     return program.given.pop(), program.given.pop()
 
 
+@pytest.mark.guarantee("leashed-executors")
 async def test_process_export_gets_only_its_own_objects_unwrapped():
     async with Cluster(1) as cluster:
         held, program = leash((await cluster.client()).node.executor), Program()
@@ -152,6 +153,7 @@ class Directory(Channels_Server):
         return {"channel": self.channels[capacity]}
 
 
+@pytest.mark.guarantee("leashed-executors")
 @pytest.mark.parametrize("remote", [False, True])
 async def test_select_sends_and_polls_on_channels_of_different_sources(tmp_path, remote):
     async with tenant_cluster(tmp_path, ada='grant = ["channels", "exec"]') as cluster:
@@ -220,6 +222,7 @@ async def test_leash_does_not_copy_one_value_for_each_case_of_a_select():
     assert "traversal" in str(hook_of(held).send(*key, params).failure)
 
 
+@pytest.mark.guarantee("leashed-executors")
 async def test_spawn_cannot_unwrap_a_grant_by_naming_it_as_the_parent_too():
     held = leash(Executor(hook_of(program := Program())))
     process = (await held.client.find(pid=1)).process

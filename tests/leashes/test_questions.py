@@ -109,6 +109,7 @@ async def test_number_of_open_approval_requests_is_limited(questions):
         await given_up(each)
 
 
+@pytest.mark.guarantee("approvals")
 async def test_only_the_addressee_can_answer(questions):
     waiting, other = await asked(questions, "refund?"), await asked(questions, "raise?", to="bob")
     ada, bob = (AddresseeFilter(questions, name.__eq__) for name in ("ada", "bob"))
@@ -165,6 +166,7 @@ async def test_remote_client_is_notified_of_a_new_request_and_can_answer_it(ques
     assert await waiting == [1, b"x"]
 
 
+@pytest.mark.guarantee("approvals")
 async def test_user_answers_through_the_control_socket(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / ("long" * 20)))
     monkeypatch.setattr(local.getpass, "getuser", lambda: "ada")

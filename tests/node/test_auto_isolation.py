@@ -85,6 +85,7 @@ def test_only_auto_falls_back_and_only_if_the_system_refuses(call, action, outco
     assert [warning in line for line in done.stderr.splitlines()] == [True] * bool(warning)
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.parametrize("number", [signal.SIGSTOP, signal.SIGKILL], ids=["slow", "killed"])
 async def test_disturbed_trial_does_not_fall_back(number, monkeypatch, caplog):
     async with Node(runners=1) as node:

@@ -252,6 +252,7 @@ async def test_reply_before_a_trap_is_delivered(start):
     assert first == 3
 
 
+@pytest.mark.guarantee("component-functions")
 @IN_THE_NODE
 @pytest.mark.parametrize("header", [(0, MAX_CONTENT_BYTES + 1), (9, 0), (0, 0, 0, 0)])
 async def test_invalid_reply_from_a_worker_ends_the_process(start, header):
@@ -283,6 +284,7 @@ async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
 
 
 # --- imports ---
+@pytest.mark.guarantee("component-functions")
 async def test_import_calls_only_the_capability_of_its_own_spawn(start):
     class Named:
         def __init__(self, name):
@@ -325,6 +327,7 @@ async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypa
             await start.node.spawn(program, capabilities={"one": Peer(), "two": Peer()}, isolation="process")
 
 
+@pytest.mark.guarantee("component-functions")
 @pytest.mark.slow
 @IN_THE_NODE
 @pytest.mark.parametrize("name", ["wasi:keyvalue/peer", "ww:guest/peer", "wasi:io/peer@0.2.0", "url=<peer>"])
@@ -333,6 +336,7 @@ async def test_reserved_imports_never_bind_to_a_capability(start, name):
         await start(importing(name), capabilities={"peer": Peer()})
 
 
+@pytest.mark.guarantee("component-functions")
 @IN_THE_NODE
 async def test_interpreter_of_a_saved_session_has_no_imports_of_its_own(start):
     program = await start.node.load(importing("a:b/peer"))
@@ -396,6 +400,7 @@ def forged(length, *words):
     return struct.pack(f"<{2 + len(words)}I", 1032, length, *words)
 
 
+@pytest.mark.guarantee("component-functions")
 async def test_values_are_charged_to_the_process_before_they_are_expanded(start):
     process, plugin = await start(mirror("u8"), limits={"memory": 8 << 20})
     with pytest.raises(TypeError, match="memory limit leaves less"):
@@ -440,6 +445,7 @@ async def test_trap_after_a_refused_result_is_not_blamed_on_the_memory_limit(sta
         await plugin.grow()
 
 
+@pytest.mark.guarantee("component-functions")
 async def test_result_that_repeats_its_bytes_is_refused_before_it_is_decoded(start):
     _, plugin = await start(mirror("string"), limits={"memory": 8 << 20})
     assert await plugin.forge(forged(2, *[2048, 3] * 2)) == ["\0\0\0"] * 2
@@ -474,6 +480,7 @@ STUCK_AFTER_ITS_RESULT = f"""(component {ALLOCATOR}
     (canon lift (core func $m "echo") {OPTIONS} (post-return (core func $m "hang")))))""".encode()
 
 
+@pytest.mark.guarantee("component-functions")
 @pytest.mark.parametrize("program", [STUCK_AFTER_ITS_RESULT, nested(STUCK_AFTER_ITS_RESULT)], ids=["1", "2"])
 async def test_component_cannot_run_while_the_engine_holds_its_result(start, program):
     process, plugin = await start(program, limits={"cpu": 1})
@@ -509,6 +516,7 @@ HOARDING = f"""(component (import "put" (func $put (param "b" (list u8))))
     (canon lift (core func $m "grow"))))""".encode()
 
 
+@pytest.mark.guarantee("component-functions")
 @pytest.mark.slow
 async def test_arguments_of_an_import_are_charged_until_the_next_host_call(start):
     _, plugin = await start(HOARDING, capabilities={"put": lambda _: None}, limits={"memory": 8 << 20})
@@ -527,6 +535,7 @@ async def test_largest_values_pass_and_larger_ones_are_refused(start):
         await plugin.relay(bytes(200_000))
 
 
+@pytest.mark.guarantee("component-functions")
 @pytest.mark.slow
 @IN_THE_NODE
 @pytest.mark.parametrize(
@@ -551,6 +560,7 @@ async def test_costly_and_unsupported_types_are_refused(start, types, problem):
         await start.node.load(mirror("$t", types))
 
 
+@pytest.mark.guarantee("component-values")
 @pytest.mark.slow
 async def test_callbacks_and_coders_are_freed_with_their_program():
     async with Node() as node:

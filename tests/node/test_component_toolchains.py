@@ -10,6 +10,8 @@ import pytest
 
 from wetware import Node
 
+pytestmark = pytest.mark.upstream
+
 SOURCES = Path(__file__).parent.parent / "guests" / "plugin"
 PATH = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
 COMMANDS = {
@@ -38,7 +40,7 @@ class Prices:
         return {"tea": 3.0}.get(product)
 
 
-@pytest.mark.nightly
+@pytest.mark.upstream
 @pytest.mark.timeout(1800)  # the toolchains take minutes
 @pytest.mark.parametrize("language", COMMANDS)
 async def test_plugin_is_called_and_calls_its_capability(language, tmp_path):

@@ -111,6 +111,7 @@ async def running(said=b"", *, channel=False, calls=None, is_python=False):
             each.close()
 
 
+@pytest.mark.guarantee("termination")
 @pytest.mark.parametrize("said", [EXIT, EXIT[:9], b""], ids=["exit", "part", "nothing"])
 @pytest.mark.parametrize("disconnects", [False, True])
 async def test_kill_ends_a_process_whatever_its_worker_has_sent(said, disconnects, monkeypatch):
@@ -124,6 +125,7 @@ async def test_kill_ends_a_process_whatever_its_worker_has_sent(said, disconnect
         assert await worker.exit == Killed()
 
 
+@pytest.mark.guarantee("stacks")
 async def test_kill_at_the_deadline_does_not_wait_for_a_stack():
     async with running(is_python=True) as (guest, worker):
         with contextlib.closing(worker.stacks):

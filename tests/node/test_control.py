@@ -66,6 +66,7 @@ STATES = {
 }
 
 
+@pytest.mark.guarantee("termination")
 @pytest.mark.parametrize("state", STATES)
 async def test_kill_works_in_every_state(node, state):
     program, options, shown = STATES[state]
@@ -99,6 +100,7 @@ async def test_kill_works_immediately_after_spawn(node, state):
     assert node.ps() == []
 
 
+@pytest.mark.guarantee("termination")
 @pytest.mark.parametrize("state", STATES)
 async def test_kill_works_while_paused(node, state):
     program, options, shown = STATES[state]
@@ -199,6 +201,7 @@ async def test_input_arriving_during_a_pause_is_kept(node):
     assert await process.wait() == 0
 
 
+@pytest.mark.search
 async def test_no_output_is_lost_if_a_process_is_paused_right_after_it_is_spawned(node):
     """The pause may or may not take effect before the first instruction."""
     program = await node.load(saying("said\n"))

@@ -161,6 +161,7 @@ async def test_write_error_is_reported_to_the_guest(tmp_path, monkeypatch, then,
         assert await process.monitor() == reason
 
 
+@pytest.mark.search
 @pytest.mark.slow
 async def test_guest_that_corrupts_its_output_buffer_cannot_make_the_host_read_beyond_that_buffer(node):
     """Before it is prepared, such a module references a memory that it does not declare."""

@@ -52,6 +52,7 @@ def replace_by_link(path, target=".."):
     path.symlink_to(target)
 
 
+@pytest.mark.guarantee("links")
 @pytest.mark.parametrize("replaced", ["input", ""], ids=["itself", "its parent"])
 async def test_grant_that_became_a_link_is_refused(node, work, tmp_path, replaced):
     grant = Dir(work / "input", "/in")
@@ -75,6 +76,7 @@ def replaced_once_open(work, monkeypatch):
     return [Dir(work / "input", "/in")]
 
 
+@pytest.mark.guarantee("links")
 async def test_module_keeps_the_directory_that_was_opened(node, c_program, replaced_once_open):
     process = await node.spawn(
         c_program("files"),
@@ -100,6 +102,7 @@ async def test_link_out_of_a_writable_grant_of_the_same_spawn_is_refused(node, w
         await node.spawn(NOTHING, dirs={"/in": Dir(work / "input"), "/work": Dir(work, writable=True)})
 
 
+@pytest.mark.guarantee("links")
 async def test_later_commands_follow_no_link_out_of_a_writable_directory(node, used, tmp_path):
     replace_by_link(used / "input")
     (used / "here").symlink_to(".")
@@ -172,6 +175,7 @@ async def assert_cannot_be_granted(node, path, remedy):
         pass
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize("variable", ["WW_DATA", "WW_CLUSTER_KEY", "WW_RUNTIME", "WW_CACHE"])
 async def test_private_paths_are_refused_for_every_kind_of_grant(node, work, tmp_path, monkeypatch, variable):
     monkeypatch.setenv(variable, str(work))
@@ -203,6 +207,7 @@ async def test_directories_of_a_node_are_private_for_other_processes(node, used,
         await assert_cannot_be_granted(node, path, "setfattr -x user.wetware.private")
 
 
+@pytest.mark.guarantee("files")
 async def test_temporary_files_cannot_be_granted(node, work, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(work))
     monkeypatch.setattr(tempfile, "tempdir", None)

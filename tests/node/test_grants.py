@@ -40,6 +40,7 @@ def shared(tmp_path):
 # --- nothing by default ---
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize(
     "path", ["/etc/passwd", "etc/passwd", ".", "/", "..", "/dev/null", "/proc/self/environ"]
 )
@@ -64,6 +65,7 @@ async def test_file_calls_without_directories_return_ebadf(node):
             assert fd < 3 or reason.code == abi.EBADF, (name, fd, reason)
 
 
+@pytest.mark.guarantee("environment-and-network")
 async def test_host_environment_is_not_inherited(node, c_program, monkeypatch):
     monkeypatch.setenv("SECRET", "of this program")
     process = await node.spawn(c_program("env_args"), name="me", stdout="capture")
@@ -160,6 +162,7 @@ async def test_guest_path_defaults_to_the_host_path(files, shared):
     assert await files("read", f"{shared}/file", dirs=[Dir(shared)]) == (0, "content")
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize(
     "command",
     [
@@ -208,6 +211,7 @@ ESCAPES = [
 ]
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize("path", ESCAPES)
 @pytest.mark.parametrize("writable", [False, True])
 async def test_paths_outside_the_directory_are_inaccessible(files, shared, path, writable):
@@ -262,6 +266,7 @@ async def test_each_granted_directory_has_its_own_files_and_permissions(files, t
     assert (await files("read", "/three/file", dirs=dirs))[0] == 1
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["fifo", "socket", "fifo behind a link"])
 async def test_special_file_is_refused_without_hanging(files, shared, kind, monkeypatch):
@@ -398,6 +403,7 @@ async def test_directory_that_the_engine_cannot_open_ends_only_that_process(file
     assert await files("list", "/data", dirs=[grant]) == (0, "file\n")
 
 
+@pytest.mark.guarantee("files")
 async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
     cache = tmp_path / "cache"
     async with Node(runners=1, cache_dir=cache) as node:

@@ -65,6 +65,7 @@ def rounds_of(name, seed, count):
     ]
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(set(abi.SIGNATURES) - {"poll_oneoff", "proc_exit"}))
 async def test_random_wasi_arguments_do_not_harm_the_node(node, name):
@@ -76,6 +77,7 @@ async def test_random_wasi_arguments_do_not_harm_the_node(node, name):
     assert isinstance(reason, Exited | Trapped) or name == "sock_accept"
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(name for name in abi.SIGNATURES if name.startswith(("fd_", "path_"))))
 async def test_random_wasi_arguments_do_not_harm_the_node_when_directories_are_granted(node, name, tmp_path):
@@ -193,6 +195,7 @@ async def test_randomly_closing_and_renumbering_standard_streams_does_not_harm_t
     assert reason == Exited(0)
 
 
+@pytest.mark.search
 @pytest.mark.slow
 async def test_random_renumbering_and_use_of_descriptors_does_not_crash_the_guest(node, tmp_path):
     """Covers streams, a directory, and unused numbers."""
@@ -216,6 +219,7 @@ async def test_random_renumbering_and_use_of_descriptors_does_not_crash_the_gues
 # --- resource exhaustion ---
 
 
+@pytest.mark.search
 async def test_filling_the_whole_memory_with_random_bytes_does_not_harm_the_node(node):
     program = guest(
         """(drop (memory.grow (i32.const 200)))

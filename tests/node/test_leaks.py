@@ -167,7 +167,7 @@ async def test_repeated_spawns_do_not_leak(node, kind):
     Footprint().assert_no_more_than(before, megabytes=12)
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @IN_THE_NODE  # with a fork for each spawn, these cases would take hours
 @pytest.mark.parametrize("kind", KINDS)
 async def test_20000_spawns_do_not_leak(node, kind):

@@ -72,6 +72,7 @@ async def test_c_program_ends_at_the_memory_limit_unless_it_handles_the_failed_a
         assert reason.which == "memory"
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.parametrize("pages", [1, 2, 7, 16, 64])
 async def test_memory_limit_is_enforced_at_page_granularity(node, pages):
     program = guest(
@@ -141,6 +142,7 @@ async def test_huge_table_hits_the_memory_limit(node):
 # --- output ---
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.parametrize("output", [0, 1, 4095, 4096, 4097, 10_000, 300_000])
 async def test_output_limit_is_exact_to_the_byte(node, output):
     process = await node.spawn(FLOODING, stdout="capture", limits=Limits(output=output))
@@ -170,6 +172,7 @@ async def test_discarded_output_counts_toward_the_limit(node):
 # --- cpu ---
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.parametrize("program", [SPIN, YIELDING, FLOODING])
 async def test_cpu_limit_terminates_the_process(node, program):
     reason = await end_of(node, program, Limits(cpu=0.02))
@@ -202,6 +205,7 @@ async def test_process_within_its_limits_exits_normally(node):
 # --- children, processes ---
 
 
+@pytest.mark.guarantee("resources")
 async def test_children_limit_is_enforced(node):
     parent = await node.spawn(SLEEPING, limits=Limits(children=3))
     children = [await node.spawn(SLEEPING, parent=parent) for _ in range(3)]

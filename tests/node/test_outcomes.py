@@ -94,6 +94,7 @@ def test_signal_handler_installed_later_does_not_intercept_traps():
     assert (done.stdout, done.stderr, done.returncode) == (b"lives\n", b"", 0)
 
 
+@pytest.mark.guarantee("memory")
 async def test_load_past_the_end_of_memory_traps(node):
     assert await end_of(node, guest("(drop (i32.load (i32.const 65532)))")) == Exited(0)
     assert await end_of(node, guest("(drop (i32.load (i32.const 65533)))")) == Trapped(
@@ -116,6 +117,7 @@ async def test_data_segment_out_of_bounds_traps(node):
     )
 
 
+@pytest.mark.guarantee("terminals")
 async def test_trap_reason_contains_no_terminal_escapes(node):
     """The reason is one printable line, whatever the program's function names are."""
     program = b'(module (func $"\\1b[2J\\n" (export "_start") unreachable))'

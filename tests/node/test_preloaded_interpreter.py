@@ -64,6 +64,7 @@ async def use_up_early_workers(node):
         assert (await node.run("1+1", isolation="process")).value == 2
 
 
+@pytest.mark.search
 async def test_workers_of_one_fork_server_share_neither_random_numbers_nor_memory(node):
     await use_up_early_workers(node)
     assert interpreter_files(server_pid(node))

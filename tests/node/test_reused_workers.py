@@ -121,6 +121,7 @@ async def run_empty(node, program=EMPTY, **options):
     return await (await node.spawn(program, **{"isolation": "account", **options})).monitor()
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.parametrize("scans", [True, pytest.param(False, marks=pytest.mark.slow)])
 async def test_next_module_in_a_worker_gets_new_memory(node, used, scans, monkeypatch):
     if not scans:
@@ -130,6 +131,7 @@ async def test_next_module_in_a_worker_gets_new_memory(node, used, scans, monkey
     assert status_of(used[0], "NoNewPrivs") == "1"
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 @BOTH_RESETS
@@ -228,6 +230,7 @@ async def test_calls_from_a_worker_are_direct_and_keep_their_order(node, isolati
     assert (calls, len(connections)) == (list(range(200)), 1)  # only 64 direct calls can be open
 
 
+@pytest.mark.guarantee("host-memory")
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_replies_that_a_guest_leaves_unread_in_its_worker_pause_its_calls(node):
@@ -250,6 +253,7 @@ time.sleep(0.3)  # the worker receives meanwhile, but the guest takes no reply
     assert (await node.run(begin + finish, **options)).value == [1] * 3
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 async def test_worker_that_is_killed_while_its_exit_report_is_unread_is_not_kept(node, used, monkeypatch):
     await run_empty(node)
@@ -272,6 +276,7 @@ async def test_idle_workers_give_way_when_the_system_refuses_a_new_one(node):
     await until(lambda: not idle_of(node))
 
 
+@pytest.mark.guarantee("reused-workers")
 async def test_only_runs_with_the_same_program_label_and_limits_share_a_worker(node, used):
     variants = [
         {},
@@ -327,6 +332,7 @@ def test_label_is_equal_only_for_the_same_grants():
     assert not label(capabilities={"a": type("Slotted", (), {"__slots__": ()})()})
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 async def test_accounts_never_share_a_worker_and_a_policy_can_forbid_or_require_reuse(tmp_path, used):
     policies = {
@@ -373,6 +379,7 @@ async def test_idle_workers_count_towards_their_account_and_the_largest_account_
         assert accounts == [cluster.keys["ada"].peer, *[cluster.keys["bob"].peer] * 3]
 
 
+@pytest.mark.guarantee("reused-workers")
 @pytest.mark.slow
 async def test_idle_worker_is_stopped_charged_and_gives_way(node, used):
     memory = node._parts[2].memory

@@ -246,7 +246,7 @@ async def test_random_operations_leak_no_resources_of_the_node(seed, tmp_path):
     assert len(after := open_descriptors()) <= len(before), set(after) - set(before)
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.seeds(range(100, 140))
 async def test_long_sequence_of_random_operations_leaks_no_resources_of_the_node(seed, tmp_path):
     await live(seed, 1500, tmp_path)

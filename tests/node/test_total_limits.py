@@ -44,6 +44,7 @@ async def test_total_memory_is_checked_at_spawn(node):
     await root.wait()
 
 
+@pytest.mark.guarantee("resources")
 async def test_growth_beyond_total_memory_ends_the_process(node):
     """The memory of an ended process becomes available to the other processes of the subtree."""
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=33 * PAGE))

@@ -52,6 +52,7 @@ async def test_trap_names_the_functions_on_the_stack(node, program):
     assert reason_of(ExitReason.new(**exit_reason_fields(reason)), "").backtrace == reason.backtrace
 
 
+@pytest.mark.guarantee("backtraces")
 async def test_backtrace_is_short_and_printable(node):
     name = "\\1b[2J" + "x" * 5000
     reason = await reason_for(node, f'(module (func $f (@name "{name}") (export "_start") (call $f)))')
@@ -65,6 +66,7 @@ async def test_program_without_names_has_no_backtrace(node):
     assert reason.to_dict() == {"kind": "trapped", "message": "unreachable instruction executed"}
 
 
+@pytest.mark.guarantee("backtraces")
 def test_backtraces_of_workers_and_peers_are_checked():
     names, short = ["\n" * 1000] * 100, (" " * MAX_FRAME_LENGTH,) * MAX_FRAMES
     report = {"kind": "trapped", "message": "", "output": 0, "memory": 0, "cpu_ns": 0}
@@ -78,12 +80,14 @@ async def test_atomic_instructions_run(node):
     assert await reason_for(node, ATOMIC.decode()) == Exited(0)
 
 
+@pytest.mark.guarantee("unshared-memory")
 async def test_atomic_wait_cannot_block_a_thread(node):
     wait = "(drop (memory.atomic.wait32 (i32.const 0) (i32.const 0) (i64.const -1)))"
     reason = await reason_for(node, f'(module (memory 1) (func (export "_start") {wait}))')
     assert "non-shared memory" in reason.message
 
 
+@pytest.mark.guarantee("unshared-memory")
 @pytest.mark.parametrize(
     "program",
     ['(module (memory 1 1 shared) (func (export "_start")))', command("(memory 1 1 shared) (func $load)")],

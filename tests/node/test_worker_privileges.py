@@ -55,6 +55,7 @@ def writable_code_and_shared_memory(worker):
     return re.findall(r"(?m)^\S+ .w(?:x.|.s) .*", (worker / "maps").read_text())
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_worker_has_no_writable_code_no_file_and_no_capability(node):
     worker = await confined(await node.spawn(SLEEPING))
     assert writable_code_and_shared_memory(worker) == []

@@ -37,6 +37,7 @@ def download(tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.parametrize("section", ["", "global"])
 def test_pip_takes_only_listed_settings(download, tmp_path, caplog, section):
     make_wheel(tmp_path, "top", "1", requires=["other"], files={})
@@ -59,6 +60,7 @@ def test_pip_takes_only_listed_settings(download, tmp_path, caplog, section):
     assert sorted(record.args[0] for record in caplog.records) == ignored
 
 
+@pytest.mark.guarantee("helper-processes")
 def test_project_that_a_file_of_constraints_includes_is_not_built(download, tmp_path):
     make_wheel(tmp_path, "top", "1", files={})
     (tmp_path / "pyproject.toml").write_text(

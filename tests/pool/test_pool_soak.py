@@ -13,7 +13,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from started_nodes import WAIT_SECONDS, StartedNode, started
 
-pytestmark = [pytest.mark.nightly, *PYTHON_GUESTS]
+pytestmark = [pytest.mark.soak, *PYTHON_GUESTS]
 
 RUNS = int(os.environ.get("WW_TEST_RUNS", "10000"))
 FROZEN = 8.0

@@ -4,6 +4,8 @@ import asyncio
 import threading
 from types import SimpleNamespace
 
+import pytest
+
 from wetware import Node
 from wetware.host.subprocesses import sandbox_of
 from wetware.wasm.posix.lock_queue import LockQueue
@@ -33,6 +35,7 @@ class BusyLock:
         self.release()
 
 
+@pytest.mark.guarantee("file-calls")
 async def test_event_loop_never_waits_for_the_lock_of_a_sandbox(tmp_path, monkeypatch):
     lock = BusyLock()
     module = SimpleNamespace(RLock=lambda: lock, get_ident=threading.get_ident)

@@ -126,6 +126,7 @@ def compare(seed, files, top, *, absolute_links):
             os.close(native)
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     ("mount", "nested"), [("/tmp", False), ("/some/grant", False), ("/some/grant", True)]

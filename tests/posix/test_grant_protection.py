@@ -87,6 +87,7 @@ os.unlink("/w/last")
 """
 
 
+@pytest.mark.guarantee("nested-grants")
 @BOTH_MODES
 async def test_read_only_grant_inside_a_writable_one_cannot_be_changed(tmp_path, grants, isolation, caplog):
     before = state(tmp_path / "a/ro")
@@ -97,6 +98,7 @@ async def test_read_only_grant_inside_a_writable_one_cannot_be_changed(tmp_path,
     assert "read-only" not in caplog.text
 
 
+@pytest.mark.guarantee("nested-grants")
 @pytest.mark.slow
 @BOTH_MODES
 async def test_commands_and_file_methods_cannot_change_a_nested_grant(tmp_path, grants, isolation):
@@ -110,6 +112,7 @@ async def test_commands_and_file_methods_cannot_change_a_nested_grant(tmp_path, 
     assert state(tmp_path / "a/ro") == before
 
 
+@pytest.mark.guarantee("nested-grants")
 @pytest.mark.parametrize("replaced", ["free", "free/file"])
 def test_link_that_appears_after_the_check_is_not_followed(tmp_path, grants, monkeypatch, replaced):
     (tmp_path / "free/file").touch()
@@ -134,6 +137,7 @@ def test_directory_that_is_granted_both_ways_is_writable(tmp_path):
             files.unlink("/r/new")
 
 
+@pytest.mark.guarantee("nested-grants")
 @BOTH_MODES
 @pytest.mark.parametrize(
     ("path", "errno"),
@@ -146,6 +150,7 @@ async def test_core_module_cannot_change_a_nested_grant(tmp_path, grants, isolat
     assert (result.exit_code, state(tmp_path / "a/ro")) == (errno, before)
 
 
+@pytest.mark.guarantee("nested-grants")
 @BOTH_MODES
 async def test_changed_file_loses_its_setuid_bits_and_a_folder_stays_sticky(tmp_path, isolation):
     names = "w", "a", "r+", "resized", "emptied", "unchanged"
@@ -178,6 +183,7 @@ WRITING = f"""(module
         (drop (call $write (i32.load (i32.const 16)) (i32.const 8) (i32.const 1) (i32.const 20)))))"""
 
 
+@pytest.mark.guarantee("nested-grants")
 @BOTH_MODES
 async def test_file_that_a_core_module_writes_loses_its_setuid_bits(tmp_path, isolation):
     (file := tmp_path / "new").write_text("old")
@@ -198,6 +204,7 @@ def test_setuid_bit_that_is_set_while_a_guest_has_the_file_open_ends_with_its_ne
     assert (tmp_path / "new").stat().st_mode & 0o7777 == 0o750
 
 
+@pytest.mark.guarantee("file-store-lock")
 def test_file_store_refuses_a_caller_without_its_lock(tmp_path):
     with sandbox_process(Dir(tmp_path, "/r")) as files:
         store = files.sandbox.store
@@ -225,6 +232,7 @@ UNLINKING = f"""(module
     (func (export "_start") (loop (drop (call $unlink (i32.const 3) (i32.const 0) (i32.const 3))) (br 0))))"""
 
 
+@pytest.mark.guarantee("file-calls")
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["module", "python"])
 async def test_file_calls_count_as_cpu_time(tmp_path, kind):
@@ -244,6 +252,7 @@ async def test_file_calls_count_as_cpu_time(tmp_path, kind):
         assert time.process_time() - begun < 2.5
 
 
+@pytest.mark.guarantee("file-calls")
 async def test_file_methods_count_as_cpu_time(tmp_path, monkeypatch):
     readings = itertools.count(step=1000 * 10**9)
     async with (

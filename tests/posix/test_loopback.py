@@ -196,6 +196,7 @@ print(urllib.request.urlopen("http://localhost:8000/page").read())"""
         assert (await session.commands.run("python client.py", timeout=300)).stdout == "b'served'\n"
 
 
+@pytest.mark.guarantee("own-loopback")
 @ON_BOTH_NODES
 async def test_listener_is_reachable_only_from_its_own_sandbox(node, host_port):
     async with node.interpreter(values={"port": host_port}) as first:
@@ -209,6 +210,7 @@ async def test_listener_is_reachable_only_from_its_own_sandbox(node, host_port):
         assert await value_of(first, "error_of(listener, '192.0.2.1')") == "EADDRNOTAVAIL"
 
 
+@pytest.mark.search
 async def test_choosing_a_port_leaves_the_hosts_random_generator_alone(node):
     async with node.interpreter() as python:
         before = random.getstate()
@@ -216,6 +218,7 @@ async def test_choosing_a_port_leaves_the_hosts_random_generator_alone(node):
         assert random.getstate() == before
 
 
+@pytest.mark.guarantee("own-loopback")
 @pytest.mark.slow
 @isolations
 @pytest.mark.parametrize(("grant", "host"), [("tcp", "localhost"), ("http", "127.0.0.1")])
@@ -242,6 +245,7 @@ listener()
     assert not calls
 
 
+@pytest.mark.guarantee("own-loopback")
 @ON_BOTH_NODES
 async def test_unread_bytes_count_towards_the_memory_limit_until_they_are_discarded(node):
     source = """

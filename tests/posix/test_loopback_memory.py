@@ -25,6 +25,7 @@ def test_closing_everything_refunds_exactly_what_was_charged(order):
     assert sum(charges) == 0
 
 
+@pytest.mark.guarantee("own-loopback")
 def test_shared_port_wakes_each_holder_and_is_refunded_after_the_last():
     charges, address, wakers = [], ip_address("127.0.0.1"), [Mock(), Mock()]
     loopback = Loopback(Mock(charge_memory=lambda more: charges.append(more) or True))

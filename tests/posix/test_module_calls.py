@@ -76,6 +76,7 @@ async def check(content, **options):
     return result
 
 
+@pytest.mark.guarantee("subprocess-modules")
 def test_every_function_of_a_subprocess_has_a_signature_and_a_handler():
     assert functions.HANDLERS.keys() == PARAMETERS.keys()
 
@@ -93,6 +94,7 @@ async def test_forked_child_gets_the_range_as_it_was_during_the_call():
     )
 
 
+@pytest.mark.guarantee("subprocess-modules")
 @pytest.mark.slow
 async def test_fork_beyond_the_memory_limit_is_refused_before_it_copies(monkeypatch):
     monkeypatch.setattr(processes, "ForkedMemory", None)
@@ -198,6 +200,7 @@ async def test_row_of_calls_without_a_loop_is_preempted(monkeypatch):
     assert len(set(made)) == 20  # it changes between slices
 
 
+@pytest.mark.guarantee("subprocess-modules")
 async def test_module_from_a_sandbox_is_compiled_with_the_limits_for_guests(monkeypatch):
     seen, compile_ = [], Compiler.compile
     monkeypatch.setattr(

@@ -187,6 +187,7 @@ flat_project.__file__, project.__file__, version("late")
     assert seen == ["/project/src/project/__init__.py", ["tool"]]
 
 
+@pytest.mark.guarantee("host-memory")
 @BOTH_MODES
 async def test_bytecode_is_cached_by_hash_outside_results_grants_and_saves(node, tmp_path, isolation):
     (work := tmp_path / "work").mkdir()
@@ -208,6 +209,7 @@ run(1), run(1), run(2), run(2)
         assert await value_of(session, "os.listdir('/usr/cache')") == []
 
 
+@pytest.mark.guarantee("host-memory")
 @ON_BOTH_NODES
 async def test_full_bytecode_cache_drops_old_entries(node):
     source = """

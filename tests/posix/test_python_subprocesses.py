@@ -66,6 +66,7 @@ asyncio.run(main())
     assert (await session.commands.run(["python", "-c", child])).stdout == "True\n"
 
 
+@pytest.mark.guarantee("python-subprocesses")
 @ON_BOTH_NODES
 async def test_child_has_neither_the_capabilities_nor_the_requests_of_its_session(node):
     child = """

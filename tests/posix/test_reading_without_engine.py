@@ -55,6 +55,7 @@ def outcomes(files, folder):
     return found
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.slow
 @pytest.mark.parametrize("folder", ["/r/inner", "/tmp/inner"])
 def test_fast_paths_equal_the_slow_ones_and_reach_nothing_outside(granted, monkeypatch, folder):

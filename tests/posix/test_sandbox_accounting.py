@@ -37,6 +37,7 @@ def fibers(node):
     return [node.find(each.pid).fiber for each in node.ps()]
 
 
+@pytest.mark.guarantee("allowances")
 @pytest.mark.slow
 @pytest.mark.parametrize("held", [{"depth": 30_000}, {"more": "(global i32 (i32.const 0))" * 30_000}])
 async def test_subprocess_pays_for_the_stack_and_instance_that_are_free_for_a_root(held):
@@ -78,6 +79,7 @@ async def test_no_subprocess_starts_while_an_exit_status_exceeds_the_memory_limi
         assert again.value == 0, again
 
 
+@pytest.mark.guarantee("allowances")
 async def test_only_the_root_has_free_host_memory_and_tables():
     async with Node() as node, node.interpreter() as session:
         python = ["python", "-uc", "print(); input()"]
@@ -91,6 +93,7 @@ async def test_only_the_root_has_free_host_memory_and_tables():
             assert (fiber.memory_bytes - before > 400_000) == (fiber is child)
 
 
+@pytest.mark.guarantee("termination")
 @ON_BOTH_NODES
 @pytest.mark.slow
 async def test_cpu_limit_stops_a_subprocess_that_returns_from_a_recursion(node_class):
@@ -105,6 +108,7 @@ async def test_cpu_limit_stops_a_subprocess_that_returns_from_a_recursion(node_c
     assert result.cpu < 1.3
 
 
+@pytest.mark.guarantee("allowances")
 @pytest.mark.slow
 async def test_neighbour_of_many_busy_subprocesses_gets_every_second_turn(monkeypatch):
     turns, run = [], Fiber.run_time_slice
@@ -116,6 +120,7 @@ async def test_neighbour_of_many_busy_subprocesses_gets_every_second_turn(monkey
         assert turns[-30:].count(neighbour.fiber) >= 12
 
 
+@pytest.mark.guarantee("allowances")
 @pytest.mark.slow
 async def test_idle_programs_fill_an_isolated_sandbox_without_ending_it():
     fill = "try: start(100)\nexcept OSError as error: assert error.errno == errno.ENOMEM\n"

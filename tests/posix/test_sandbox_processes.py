@@ -66,6 +66,7 @@ async def test_limit_turns_subprocesses_off(node, isolation):
     assert "subprocesses are turned off" in result.stderr
 
 
+@pytest.mark.guarantee("subprocesses")
 @pytest.mark.parametrize(
     ("limit", "value", "code"),
     [
@@ -220,6 +221,7 @@ int(shell.communicate()[0]) == sent
     assert result.value is True, result.stderr
 
 
+@pytest.mark.guarantee("subprocesses")
 async def test_child_has_the_network_of_its_parent_and_no_other_capability(node, isolation):
     def greet(_reader, writer):
         writer.write(b"x" * 5000)

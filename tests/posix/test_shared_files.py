@@ -68,6 +68,7 @@ def open_in_python(child, path):
     return open_at(child, top, {"symlink-follow"}, path, (), {"read"})[1]
 
 
+@pytest.mark.guarantee("files")
 def test_subprocess_cannot_leave_or_change_a_granted_directory(files, tmp_path):
     (tmp_path / "secret").write_text("secret")
     (tmp_path / "rw/up").symlink_to("..")

@@ -23,7 +23,7 @@ ZERO_TIMES = rb"sed -i -E 's/^(real|user|sys) [0-9]+[.][0-9]{2}$/\1 0.00/' $BASH
 
 pytestmark = [
     *PYTHON_GUESTS,
-    pytest.mark.nightly,
+    pytest.mark.upstream,
     pytest.mark.timeout(3600),
     pytest.mark.skipif(
         not (shell_commands() and BUSYBOX_CONFIG.exists()), reason="needs `make.py data shell`"

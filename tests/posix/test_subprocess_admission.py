@@ -32,6 +32,7 @@ async def node(shared_node):
         yield node
 
 
+@pytest.mark.guarantee("subprocesses")
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_subprocess_counts_for_the_account_and_ends_with_its_sandbox(node, isolation):
     async with node.interpreter(isolation=isolation) as session:
@@ -123,6 +124,7 @@ print(*{"hashlib", "zipfile", "shutil"} & (set(sys.modules) - before))
     assert subprocess.check_output([sys.executable, "-c", source]).split() == []
 
 
+@pytest.mark.guarantee("subprocesses")
 def test_policy_turns_subprocesses_off():
     off = Limits.of(AccountLimits(subprocesses=0).per_process)
     assert limits_for_spawn({}, off).subprocesses == 0
@@ -132,6 +134,7 @@ def test_policy_turns_subprocesses_off():
         assert limits_for_spawn({"subprocesses": count}, Limits()).subprocesses == count
 
 
+@pytest.mark.guarantee("compiling")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_module_size_refuses_own_modules_but_not_python(node, isolation):
@@ -174,6 +177,7 @@ INVALID = {
 }
 
 
+@pytest.mark.guarantee("subprocesses", "compiling")
 @pytest.mark.parametrize("case", INVALID)
 async def test_invalid_message_about_a_sandbox_ends_its_worker(case):
     def end(reason):

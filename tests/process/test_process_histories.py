@@ -18,6 +18,8 @@ from wetware.process.errors import EndingError, InitError
 from wetware.process.states import TRANSITIONS
 from wetware.process.table import ProcessTable
 
+pytestmark = pytest.mark.search
+
 HISTORIES = int(os.environ.get("WW_HISTORIES", "700"))
 PEERS = ("far", "away", "beyond")
 CAUSES = (
@@ -434,7 +436,7 @@ def shown(table):
     return [row[:6] for row in table.snapshot()], [(row.depth, row.row.pid) for row in table.tree()]
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.seeds(range(1_000_000, 1_100_000, 2500))
 def test_table_matches_the_model_on_100000_histories(first):
     for seed in range(first, first + 2500):

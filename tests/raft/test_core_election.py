@@ -82,6 +82,7 @@ def test_a_follower_campaigns_when_its_timeout_has_passed(drawn, timeout):
     assert (node.raw.role, node.raw.term) == (Role.CANDIDATE, 1)
 
 
+@pytest.mark.search
 def test_randomized_timeout_is_between_one_and_two_election_timeouts():
     dice, asked = random.Random(3), []
 

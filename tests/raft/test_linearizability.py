@@ -8,6 +8,8 @@ import pytest
 from wetware.errors import LimitError, LocalError
 from wetware.raft.testing.linearizability import Operation, Register, check, check_register
 
+pytestmark = pytest.mark.search
+
 
 def history(*lines, key="k"):
     """Each line: client, call, return (or None), input, output."""

@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 
 
+@pytest.mark.search
 def test_every_listed_mutation_still_changes_the_source_of_the_raft_log(monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "benchmarks")
     import raft_log_mutants

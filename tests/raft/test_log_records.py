@@ -104,6 +104,7 @@ def test_remainder_of_a_torn_write_is_not_mistaken_for_a_valid_batch():
     assert not contains_record_of_newer_batch(torn, 0, salt=SALT, batch=0)
 
 
+@pytest.mark.search
 def test_random_data_containing_the_salt_is_not_mistaken_for_a_valid_batch():
     rng = random.Random(1)
     noise = b"".join(SALT.to_bytes(4, "little") + rng.randbytes(rng.randint(0, 80)) for _ in range(500))

@@ -1,5 +1,6 @@
 """Which member campaigns, and when, after the connection to the leader is lost."""
 
+import pytest
 from raft_group import Node, T, storage_with
 
 from wetware.raft.core import Message, Role
@@ -35,6 +36,7 @@ class Follower:
         return None
 
 
+@pytest.mark.search
 def test_follower_campaigns_after_a_random_delay_when_its_leader_is_lost():
     for draw in (1, 4, MAX_CAMPAIGN_DELAY_TICKS):
         follower = Follower(draw=draw)

@@ -194,6 +194,7 @@ def test_dead_members_are_kept_if_automatic_removal_is_off():
     assert [dead.tick(ConfState((1, 2, 3)), 1) for _ in range(100)] == [[]] * 100
 
 
+@pytest.mark.search
 def test_membership_change_is_acknowledged_only_after_a_later_entry_is_applied():
     in_force = UnacknowledgedChanges()
     assert not in_force

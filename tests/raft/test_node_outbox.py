@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from wetware.raft.core import ConfState, Entry, Message, MessageType, Snapshot
 from wetware.raft.node.core.codec import message_size
 from wetware.raft.node.core.outbound import Outbound, Outbox
@@ -52,6 +54,7 @@ def test_outbox_stays_within_its_byte_limit_except_for_a_single_oversized_messag
     assert outbox.bytes == 0
 
 
+@pytest.mark.search
 def test_counts_stay_consistent_under_random_operations():
     dice = random.Random(5)
     outbox = Outbox(max_messages=6, max_bytes=900)

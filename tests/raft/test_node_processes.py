@@ -22,6 +22,7 @@ async def write_until(done, client, name, acknowledged):
 
 
 # The quick suite covers this through the example (`test_example_kv.py`).
+@pytest.mark.search
 async def test_acknowledged_writes_apply_once_when_leaders_are_killed(tmp_path):
     async with processes(tmp_path, 1, 2, 3) as group:
         done, acknowledged = asyncio.Event(), {}

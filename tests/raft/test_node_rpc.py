@@ -113,6 +113,7 @@ async def test_member_serves_the_rpc_methods_of_the_go_implementation(tmp_path):
         assert list((await raft.members()).ids) == [1]
 
 
+@pytest.mark.search
 async def test_cancelling_one_unacknowledged_send_call_does_not_affect_the_others(tmp_path):
     async with site_of(tmp_path, 1, tick=5.0, window=8) as site:
         raft = await site.member(1)

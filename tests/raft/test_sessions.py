@@ -67,6 +67,7 @@ def test_commands_of_a_session_can_arrive_out_of_order():
     assert sorted(replica.executed) == [(1, n, b"c%d" % n) for n in sequences]
 
 
+@pytest.mark.search
 def test_command_is_rejected_as_stale_once_the_client_has_acknowledged_its_result():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
@@ -93,6 +94,7 @@ def test_client_acknowledges_a_result_only_after_it_has_received_all_earlier_one
     assert {replica.apply(data[n]).verdict for n in (1, 2, 3)} == {Verdict.STALE}
 
 
+@pytest.mark.search
 def test_number_of_unacknowledged_results_is_limited():
     replica = Replica(max_results=3)
     client = ClientSession(replica.apply(open_session()).session)

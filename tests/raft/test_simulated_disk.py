@@ -8,6 +8,8 @@ import pytest
 from wetware.raft.log import LogLockedError
 from wetware.raft.testing.disk import SECTOR_BYTES, CrashedError, SimulatedDisk
 
+pytestmark = pytest.mark.search
+
 
 def disk(seed=0, **options):
     return SimulatedDisk(random.Random(seed), **options)

@@ -24,6 +24,8 @@ from wetware.raft.sessions import Sessions
 from wetware.raft.testing import Options, Simulation, SimulationFailure, disk, simulate
 from wetware.raft.testing.__main__ import main
 
+pytestmark = pytest.mark.search
+
 MET = [
     "elections",
     "entries committed",

@@ -448,6 +448,7 @@ async def test_module_that_needs_a_bad_one_raises_its_error_and_costs_no_session
         await check_both(session)
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_added_modules_are_bounded_by_the_memory_limit_and_in_size_and_are_charged(
     node, module, monkeypatch
 ):
@@ -521,6 +522,7 @@ async def test_steps_without_a_native_installation_take_no_snapshot(node, index,
         assert (links, session._owner.running.may_link("import leaf")) == ([], False)
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_guest_that_always_pauses_gets_a_bounded_number_of_links(node, links):
     forge = "import wetware.guest.step_parts as it; it.run = lambda *_: {'paused': True}"
     async with node.interpreter() as session:
@@ -609,6 +611,7 @@ async def test_kept_sandbox_streams_the_notice_while_it_waits(tmp_path, module, 
         assert streamed == [result.stderr_bytes, b"42\n"]
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_failed_link_is_not_repeated_and_a_session_has_few_links(node, monkeypatch):
     async def counted(*arguments):
         attempts.append(arguments)
@@ -627,6 +630,7 @@ async def test_failed_link_is_not_repeated_and_a_session_has_few_links(node, mon
         assert "has tried to link modules 2 times" in (await session.run(USE)).stderr
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_supervised_session_cannot_renew_its_cpu_time_by_a_link(node, module):
     async with node.interpreter(limits={"total_cpu": 900}) as session:
         session.supervise()
@@ -634,6 +638,7 @@ async def test_supervised_session_cannot_renew_its_cpu_time_by_a_link(node, modu
         assert "would reset the session's limits" in (await session.run(USE)).stderr
 
 
+@pytest.mark.guarantee("process-isolation")
 @MODES
 @pytest.mark.parametrize("traps", [False, True], ids=["linked", "moved back"])
 async def test_new_process_pays_for_the_memory_that_it_takes_over(node, module, isolation, traps):

@@ -36,6 +36,7 @@ def account(node, **limits):
     return ExecutorFacade(node.guests, None, client_session=ClientSession(limits=Limits(**limits)))
 
 
+@pytest.mark.guarantee("loading")
 @ISOLATED_TOO
 async def test_loading_runs_no_code_of_the_program(node, plans):
     await node.load(program("pass"))
@@ -43,6 +44,7 @@ async def test_loading_runs_no_code_of_the_program(node, plans):
     assert plans == []
 
 
+@pytest.mark.guarantee("loading")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_all_code_of_an_isolated_spawn_is_isolated_also_after_a_reload(node, plans, monkeypatch):
@@ -64,6 +66,7 @@ async def test_warm_up_of_packages_has_the_isolation_of_its_run(node, plans, tmp
     assert all(plan.get("isolated") for plan in plans)
 
 
+@pytest.mark.guarantee("loading")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_helpers_have_at_most_the_accounts_limits_which_affect_no_other_account(node, plans):

@@ -84,6 +84,7 @@ async def test_files_are_shared_with_snippets_in_chunks(session):
     assert isinstance(pickle.loads(pickle.dumps(caught.value)), WetwareError)
 
 
+@pytest.mark.guarantee("session-commands")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_file_methods_have_only_the_rights_of_the_sandbox(node, tmp_path, isolation):
     (granted := tmp_path / "granted").mkdir()
@@ -336,6 +337,7 @@ async def test_kill_that_ends_an_isolated_sandbox_is_reported(node, monkeypatch)
         assert not session.alive
 
 
+@pytest.mark.guarantee("session-commands")
 @ISOLATED_TOO
 async def test_only_the_spawning_account_gets_a_sandbox():
     async with Cluster() as cluster:

@@ -17,7 +17,7 @@ from test_packages_own_tests import RESULTS_PLUGIN
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
+pytestmark = [pytest.mark.upstream, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
 
 MIN_PASSES = {"bcrypt": 140, "cryptography": 4500}
 NEEDS_NEW_VECTORS = re.compile(

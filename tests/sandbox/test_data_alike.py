@@ -176,6 +176,7 @@ def of_arrays(chance):
     return chance.choice(LAST).format(expression(chance, chance.randint(1, 3)))
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(
     ("package", "source", "made", "given"),
     [("numpy", RUN, of_arrays, {"arrays": ARRAYS}), ("pandas", TABLES, of_tables, {})],

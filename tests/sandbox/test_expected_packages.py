@@ -101,7 +101,7 @@ def test_table_lists_every_package():
     assert {package for package, says in listed() if not says.startswith("not supported")} == WORK.keys()
 
 
-@pytest.mark.nightly
+@pytest.mark.upstream
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(("package", "says"), listed())
 async def test_package_behaves_as_documented(node, package, says):

@@ -95,6 +95,7 @@ def test_save_has_no_data_of_a_later_save_or_of_another_fork():
         assert b"secret" not in content_of(save(files)[0].files)
 
 
+@pytest.mark.guarantee("loading")
 @ISOLATED_TOO
 def test_packs_cannot_hold_more_than_their_description_is_charged_for():
     packed, _ = save(SavedFiles({ROOT: folder_of({"a": 3, "b": 3}), 3: file_of(b"content")}))
@@ -104,6 +105,7 @@ def test_packs_cannot_hold_more_than_their_description_is_charged_for():
             unpack_files(listed._replace(**forged), packed.files)
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_mutated_pack_is_refused_or_can_be_changed_and_saved_again():
     packed, _ = save(SavedFiles({ROOT: folder_of({"a": 3, "b": 44}), 3: file_of(b"abc"), 44: file_of(b"")}))

@@ -60,15 +60,16 @@ def history(seed):
     return [[chance.choice(NAMES), *chance.choices(PATHS, k=2), chance.randrange(1000)] for _ in range(50)]
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("top", "seeds"),
     [
         ("/tmp", range(20)),
         ("/data", range(8)),
-        pytest.param("/tmp", range(20, 1000), marks=pytest.mark.nightly),  # more would exceed a value's size
-        pytest.param("/tmp", range(1000, 2000), marks=pytest.mark.nightly),
-        pytest.param("/data", range(8, 1000), marks=pytest.mark.nightly),
+        pytest.param("/tmp", range(20, 1000), marks=pytest.mark.soak),  # more would exceed a value's size
+        pytest.param("/tmp", range(1000, 2000), marks=pytest.mark.soak),
+        pytest.param("/data", range(8, 1000), marks=pytest.mark.soak),
     ],
 )
 async def test_random_file_operations_match_linux(node, tmp_path, dirs, top, seeds):
@@ -441,6 +442,7 @@ async def test_core_module_that_closes_a_database_leaves_the_lock_of_the_embeddi
     assert "database is locked" in (await node.run(f"{CONNECT}db.execute('delete from t')", dirs=dirs)).stderr
 
 
+@pytest.mark.guarantee("nested-grants")
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_file_takes_over_only_the_write_permissions_of_the_one_that_it_replaces(
     node, tmp_path, dirs, isolation
@@ -474,6 +476,7 @@ def set_acl(path, user):
         pytest.skip("the file system has no ACLs")
 
 
+@pytest.mark.guarantee("nested-grants")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_replacing_a_file_gives_no_other_user_or_file_write_permission(node, tmp_path, dirs, isolation):

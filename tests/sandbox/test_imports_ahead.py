@@ -264,6 +264,7 @@ counts
         assert result.value == ["1\n", "2"], result.stderr
         assert "its modules keep a stream or the network open" in caplog.text
 
+    @pytest.mark.guarantee("shared-imports")
     @pytest.mark.slow
     @DEFAULT_MODE_ONLY  # it names its mode
     async def test_isolated_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch, caplog):
@@ -285,6 +286,7 @@ counts
             with pytest.raises(BlockingIOError):
                 server.accept()
 
+    @pytest.mark.guarantee("shared-imports")
     @DEFAULT_MODE_ONLY  # an isolated import does not report its error
     async def test_preimports_have_no_access_to_the_host(self, node, wheels, monkeypatch):
         monkeypatch.setenv("SECRET", "it is out")

@@ -129,6 +129,7 @@ async def test_interpreter_never_pairs_a_replaced_module_with_its_old_code(node,
             await session.run("%restart")
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_links_are_bounded_in_number_and_charged_to_the_budget(node, module, monkeypatch):
     monkeypatch.setattr(subprocesses, "MAX_LINKS", 1)
     async with node.interpreter(limits={"total_cpu": 900}) as session:
@@ -152,6 +153,7 @@ async def test_command_runs_without_modules_that_cannot_be_linked_and_says_why(n
         assert f"the native module /{LIBRARY} needs no_such_data" in said
 
 
+@pytest.mark.guarantee("process-isolation")
 @MODES
 async def test_module_size_of_zero_forbids_installed_modules(node, module, isolation):
     async with node.interpreter(
@@ -161,6 +163,7 @@ async def test_module_size_of_zero_forbids_installed_modules(node, module, isola
         assert "the limit `module_size` allows 0" in await python(session)
 
 
+@pytest.mark.guarantee("process-isolation")
 @MODES
 async def test_command_starts_without_modules_whose_static_data_exceeds_the_memory_limit(node, isolation):
     huge = f"(module (@dylink.0 (mem-info (memory {150 << 20} 2))))"
@@ -196,6 +199,7 @@ async def test_worker_without_an_installer_names_what_gives_its_commands_a_modul
         assert await python(session) == "42\n"
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.parametrize(
     ("policy", "options", "loads_late"),
     [

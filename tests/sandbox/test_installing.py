@@ -116,6 +116,7 @@ async def test_session_survives_a_download_that_outlasts_the_step(node, fetched,
         assert (await python.run(source + "\nsaid[1]")).value == "Successfully installed leaf-1.0 tree-1.0\n"
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_nothing_is_installable_by_default(node, fetched):
     async with node.interpreter() as python:
@@ -125,6 +126,7 @@ async def test_nothing_is_installable_by_default(node, fetched):
     assert "without internet" in text  # then the setting would not help
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 @pytest.mark.parametrize(
     "text",
@@ -160,6 +162,7 @@ async def test_refusal_of_an_extra_names_the_reason():
         await Installer(["tree"]).fetch_wheels(["tree[all]"], [], [])
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_claimed_dependency_only_constrains_versions(monkeypatch):
     calls = []
@@ -172,6 +175,7 @@ async def test_claimed_dependency_only_constrains_versions(monkeypatch):
         await Installer(["tree"]).fetch_wheels(["tree"], ["--pre"], [])
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_wildcard_allows_any_name_but_no_file_or_option(fetched):
     host = Installer(["*", "tree<2"])
@@ -188,6 +192,7 @@ async def test_invalid_list_is_refused_at_once(node, installable):
         node.interpreter(installable=installable)
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_downloads_are_bounded_in_size_and_number(fetched, monkeypatch):
     monkeypatch.setattr(installer, "MAX_DOWNLOADS", 1)
@@ -217,6 +222,7 @@ async def test_interrupted_download_serves_the_next_attempt(monkeypatch):
     assert calls == [["tree"]]
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_unread_archives_of_all_sessions_share_one_bound(fetched, monkeypatch):
     reading, idle, last = (Installer(["tree"]) for _ in range(3))
@@ -267,6 +273,7 @@ async def test_native_modules_must_already_be_present(monkeypatch):
     assert await Installer(["tree"]).fetch(["tree"], ["fast"])
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 async def test_errors_of_the_index_stay_on_the_host(monkeypatch, caplog):
     def fetch(*_, **__):
@@ -368,6 +375,7 @@ async def test_subprocess_has_the_installed_package(node, fetched):
         assert result.stdout == "7\n", result.stderr
 
 
+@pytest.mark.guarantee("subprocesses")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_subprocess_can_call_the_installer_but_no_other_capability(node, fetched, isolation):

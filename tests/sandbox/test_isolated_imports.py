@@ -73,6 +73,7 @@ def test_sealed_files_equal_the_originals_and_cannot_be_changed():
         assert sealed.read(name) == original.read(name) == contents.get(name, b"")
 
 
+@pytest.mark.guarantee("shared-imports")
 @ISOLATED_TOO
 @pytest.mark.parametrize(
     ("size", "names"), [(0, 0), (1 << 16, 0), ((1 << 17) + 4096, 0), (5 << 16, 0), (1 << 17, 1 << 40)]
@@ -85,6 +86,7 @@ def test_forged_report_of_an_image_is_refused(size, names):
         transfer.read_report()
 
 
+@pytest.mark.guarantee("shared-imports")
 @ISOLATED_TOO
 def test_image_is_out_of_its_workers_reach():
     transfer = ImageTransfer(1 << 16, 1 << 18)
@@ -216,6 +218,7 @@ async def test_image_expires_unless_it_is_used(monkeypatch):
     await until(lambda: not importer.images._memory.committed)
 
 
+@pytest.mark.guarantee("shared-imports")
 @ISOLATED_TOO
 async def test_import_that_hangs_delays_spawns_only_briefly_and_ends_with_its_account(monkeypatch):
     monkeypatch.setattr(start_images, "MAX_WAIT_SECONDS", 0.01)
@@ -322,6 +325,7 @@ command = [sys.executable, "-c", "import own; print(own.mark, own.mode, end='')"
             loaded = await node.load(await program_with_packages(needs["packages"], needs["imports"]))
             assert (await node.sessions.find(saved)).state.program.files is loaded.files
 
+    @pytest.mark.guarantee("shared-imports")
     @ISOLATED_TOO
     @pytest.mark.slow
     async def test_image_serves_only_its_account_and_is_charged_until_that_is_revoked(self, node, needs):

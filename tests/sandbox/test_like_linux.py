@@ -114,6 +114,7 @@ def native_output(source, environment):
     return subprocess.run(command, env=os.environ | environment, capture_output=True, check=True).stdout
 
 
+@pytest.mark.search
 @pytest.mark.slow
 async def test_forks_of_a_saved_session_keep_its_sqlite_lock_and_get_new_random_seeds(tmp_path):
     begin = (

@@ -10,7 +10,7 @@ from resident_memory import anonymous_bytes
 from wetware import Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(3600), OTHER_MODE_NIGHTLY]
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600), OTHER_MODE_NIGHTLY]
 
 RUNS, WARM, AT_ONCE = 1000, 200, 20
 MOST_GROWTH = 8 << 20

@@ -118,6 +118,7 @@ async def test_refused_start_names_the_given_limit_and_one_that_suffices(node):
         await node.run("1", limits={"memory": refused.value.used - 1})
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_reported_memory_includes_the_allowance(node, isolation):
     limit = 47 * MIB
@@ -127,6 +128,7 @@ async def test_reported_memory_includes_the_allowance(node, isolation):
     assert (reason.which, reason.allowed) == ("memory", limit)
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_subprocess_adds_no_allowance_to_its_sandbox(node, isolation):
@@ -149,6 +151,7 @@ async def test_session_that_has_filled_its_limit_is_saved_and_resumed(node, limi
             assert (await python.run("sum(block.count(b'x') for block in blocks)")).value == count * 60_000
 
 
+@pytest.mark.guarantee("resources")
 @pytest.mark.slow
 async def test_forged_saved_session_gets_no_larger_allowance(node, tmp_path):
     limit = 64 * MIB

@@ -422,6 +422,7 @@ async def test_error_of_close_is_reported(node, project, dirs, monkeypatch):
 
 
 # --- links and names
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_link_that_leaves_a_grant_dangles_and_its_text_is_never_resolved(
     node, project, dirs, isolation

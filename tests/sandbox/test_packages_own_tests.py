@@ -17,7 +17,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
+pytestmark = [pytest.mark.upstream, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
 
 
 class Suite(NamedTuple):

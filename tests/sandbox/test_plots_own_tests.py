@@ -16,7 +16,7 @@ from wetware import Dir, Limits
 from wetware.base.distribution.package_extras import EXTRAS
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
+pytestmark = [pytest.mark.upstream, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
 
 
 class Suite(NamedTuple):

@@ -24,6 +24,7 @@ def draws(seed):
     return [[generator.random(), generator.randrange(99), round(generator.gauss(), 9)] for _ in range(3)]
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @POOLS
 async def test_seeding_the_random_module_in_a_pool_worker_affects_only_that_worker(node, pool):
@@ -72,6 +73,7 @@ seen"""
     assert (await node.run(source)).value == ["/", "/tmp"]
 
 
+@pytest.mark.search
 @pytest.mark.slow
 async def test_resumed_session_has_the_directory_and_random_state_of_the_main_program_not_of_a_pool_worker(
     node,
@@ -91,6 +93,7 @@ pool.submit(disturb).result()"""
         assert result.value == ["/", random.Random(7).random()], result.stderr
 
 
+@pytest.mark.search
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
 @pytest.mark.skipif(

@@ -155,6 +155,7 @@ async def test_task_that_blocks_its_loop_shows_the_blocking_call(start):
     assert own_calls(task) == [("nap", 3), ("main", 5)]
 
 
+@pytest.mark.guarantee("stacks")
 @BOTH_MODES
 async def test_stack_has_escaped_names_and_no_variables(start, mode):
     names = "co_qualname='\\x1b[2J\\n\\u202eж', co_filename='é' * 9999 + '😀'"
@@ -186,6 +187,7 @@ asyncio.run(main())
     assert str(stack).endswith("(further threads or tasks are not shown)")
 
 
+@pytest.mark.guarantee("stacks")
 async def test_paused_process_has_a_stack_and_an_ended_one_is_refused(start):
     async with start(SLEEPS) as process:
         before = await stack_with(process, "nap (stuck.py:3)")
@@ -246,6 +248,7 @@ async def test_resumed_session_has_a_stack(node, mode):
             await asyncio.wait([step])
 
 
+@pytest.mark.guarantee("stacks")
 async def test_stack_needs_the_rights_of_the_log(start, tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = await cluster.login("ada"), await cluster.login("bob")
@@ -266,6 +269,7 @@ async def test_stack_needs_the_rights_of_the_log(start, tmp_path):
             await process.stack()
 
 
+@pytest.mark.guarantee("stacks")
 @BOTH_MODES
 async def test_guest_that_asks_pays_for_the_walk_and_the_observed_process_does_not(
     node, start, monkeypatch, mode

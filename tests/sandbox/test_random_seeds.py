@@ -7,7 +7,7 @@ from tiny_wheels import make_wheel
 
 from wetware.wasm.python.command_files import shell_commands
 
-pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY, pytest.mark.search]
 
 DRAW = """
 import random, sqlite3

@@ -102,6 +102,7 @@ async def test_modules_of_the_program_take_precedence_over_preloaded_standard_mo
     assert result.stdout == "True A\n", result.stderr
 
 
+@pytest.mark.search
 async def test_processes_share_neither_random_state_nor_changes_to_preloaded_modules(node):
     source = (
         "import decimal, secrets, tempfile, uuid\n"

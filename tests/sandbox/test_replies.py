@@ -64,6 +64,7 @@ def test_repr_that_is_not_text_is_dropped():
     assert result_fields({"repr": 10**5000})["value_repr"] == ""
 
 
+@pytest.mark.guarantee("errors")
 @ISOLATED_TOO
 def test_error_of_a_reply_is_checked_and_bounded():
     valid = dict.fromkeys(("name", "message", "traceback"), "x" * (5 << 20))

@@ -140,6 +140,7 @@ async def test_webassembly_wheel_loses_optional_modules_that_cannot_be_linked(in
     assert delivered.keys() == {"lean-1-py3-none-any.whl"}
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_each_package_comes_in_its_newest_usable_form(index):
@@ -399,6 +400,7 @@ async def test_advice_on_versions_concerns_what_the_user_has_pinned(index):
         assert answer["findings"][0]["message"].partition("; ")[2] == advice
 
 
+@pytest.mark.guarantee("installing-packages")
 @pytest.mark.slow
 @DEFAULT_MODE_ONLY
 async def test_cached_request_does_not_wait_for_other_downloads(index):
@@ -447,6 +449,7 @@ async def test_receiver_gets_nothing_that_it_cannot_use(index):
     assert "oldie-1.tar.gz" not in index.requests
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_cache_serves_one_account_and_configuration_and_lets_releases_appear(
@@ -473,6 +476,7 @@ async def test_cache_serves_one_account_and_configuration_and_lets_releases_appe
     assert not list(tmp_path.glob("cache/downloads/*/*"))
 
 
+@pytest.mark.guarantee("installing-packages")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_download_ends_with_its_sandbox(node, index, monkeypatch):
@@ -548,7 +552,7 @@ len(glob.glob("/tmp/v/lib/*/*/tea.py"))"""
 
 
 @needs_shell
-@pytest.mark.nightly
+@pytest.mark.upstream
 async def test_common_libraries_install_from_the_real_index(node):
     limits = {"memory": "2GiB", "files": "1GiB"}
     async with node.interpreter(installable=["*"], limits=limits) as python:

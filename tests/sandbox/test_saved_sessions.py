@@ -96,6 +96,7 @@ async def test_all_state_survives_save_and_fork(node, isolation):
             assert (await python.run("next(numbers)")).value == 3
 
 
+@pytest.mark.search
 async def test_each_fork_gets_a_new_random_seed_unless_same_random_is_set(node):
     async with node.interpreter() as python:
         await python.run("import random")
@@ -417,6 +418,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             os.ftruncate(file.descriptor, 0)
 
 
+@pytest.mark.search
 @pytest.mark.slow
 def test_mutated_session_metadata_is_refused_or_refers_only_to_saved_memory_and_files():
     """An accepted description refers only to its own memory and files."""

@@ -14,7 +14,7 @@ from test_packages_own_tests import INTP, RESULTS_PLUGIN, is_expected
 from wetware import Dir, Limits
 from wetware.wasm.python import data_package
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
+pytestmark = [pytest.mark.upstream, pytest.mark.timeout(7200), OTHER_MODE_NIGHTLY]
 
 MODULES = {"scipy": "scipy", "scikit-learn": "sklearn"}
 # The files that are closest to LAPACK, or that pass index arrays to native code. The rest would take hours.

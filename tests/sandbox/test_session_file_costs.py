@@ -26,6 +26,7 @@ async def node(tmp_path):
         yield running
 
 
+@pytest.mark.guarantee("loading")
 @ISOLATED_TOO
 async def test_loaded_files_are_charged_for_as_long_as_a_sandbox_holds_them(node, monkeypatch):
     sessions, memory = node.sessions, node.guests.executor.memory

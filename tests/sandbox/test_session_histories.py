@@ -8,7 +8,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Node
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY, pytest.mark.search]
 
 BEGIN = """
 import asyncio, collections, contextvars, dataclasses, decimal, heapq, itertools, random, sqlite3, weakref

@@ -38,7 +38,7 @@ def held(folder):
     return anonymous_bytes(), len(opened) - of_sessions, count, disk
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 async def test_repeated_save_and_resume_does_not_leak(tmp_path):
     async with Node(blob_dir=tmp_path) as node:

@@ -18,6 +18,8 @@ from wetware.sandbox.session import owner, requests
 from wetware.sandbox.session.launcher import Origin
 from wetware.sandbox.session.place import MemoryPlace, Place, Then
 
+pytestmark = pytest.mark.search
+
 
 class Name(Place):
     saving = Saving.WHEN_IDLE

@@ -174,6 +174,7 @@ while await shop.sessions():
     assert result.ok, result.stderr
 
 
+@pytest.mark.guarantee("handles")
 async def test_snippet_can_hold_a_limited_number_of_handles(node):
     source = """
 held = []
@@ -188,6 +189,7 @@ held.clear()
     assert result.stdout.startswith("8000 the results would exceed the limit on exported capabilities")
 
 
+@pytest.mark.guarantee("handles")
 async def test_replies_that_a_guest_never_takes_are_bounded(node):
     shop = Shop()
     source = """

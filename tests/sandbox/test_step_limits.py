@@ -72,6 +72,7 @@ async def test_limits_remain_the_budget_of_the_whole_session(node):
         assert (python.ended.which, python.ended.allowed) == ("cpu", 0.3)
 
 
+@pytest.mark.guarantee("step-limits")
 @ISOLATED_TOO
 async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
     monkeypatch.setattr("wetware.sandbox.step_runner.INTERRUPT_GRACE_SECONDS", 0.05)
@@ -80,6 +81,7 @@ async def test_step_that_ignores_the_interruption_is_killed(node, monkeypatch):
         assert not python.alive
 
 
+@pytest.mark.guarantee("step-limits")
 @ISOLATED_TOO
 @pytest.mark.slow
 async def test_code_that_computes_after_its_reply_is_killed(interpreter, monkeypatch):

@@ -199,6 +199,7 @@ for _ in range(10): start(recurse, daemon=True); deep.acquire()"""
     assert getattr(result.reason, "which", "") == "memory" or "can't start new thread" in result.stderr
 
 
+@pytest.mark.guarantee("threads")
 @ISOLATED_TOO
 @BOTH_WAYS
 async def test_cpu_limit_counts_all_threads(node, where):
@@ -207,6 +208,7 @@ async def test_cpu_limit_counts_all_threads(node, where):
     assert result.reason.which == "cpu"
 
 
+@pytest.mark.guarantee("threads")
 @ISOLATED_TOO
 @BOTH_WAYS
 async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):

@@ -224,12 +224,14 @@ async def test_only_reading_an_unsent_value_warns_or_raises(node, typed, caplog)
         assert caplog.text.count("of type generator") == 1
 
 
+@pytest.mark.guarantee("typed-values")
 async def test_guest_cannot_type_the_result_of_a_run_without_the_option(node):
     forged = {"$wetware.typed": ["as", ["decimal"], None], "value": "1"}
     for typed in (None, True):
         assert (await node.run(repr(forged), typed=typed)).value == forged
 
 
+@pytest.mark.guarantee("typed-values")
 async def test_guest_cannot_hide_a_value_from_a_leash_by_leaving_out_the_option(node):
     def book(day: dt.date):
         return str(day)

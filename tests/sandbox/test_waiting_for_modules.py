@@ -51,6 +51,7 @@ async def read_notice(command):
     assert said.decode() == f"{NOTICE}\n"
 
 
+@pytest.mark.guarantee("installing-packages")
 @MODES
 @pytest.mark.usefixtures("shapes")
 async def test_compilation_starts_with_the_download_and_ends_with_the_session(node, links, module, isolation):  # noqa: F811

@@ -56,6 +56,7 @@ def test_holder_of_part_of_a_blob_is_asked_only_for_the_chunks_that_it_has():
     assert download.partial_holders() == ["a"]
 
 
+@pytest.mark.search
 def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned():
     download = Download([SIZE] * 4, bytes(4))
     download.add_peer("liar", None)

@@ -138,6 +138,7 @@ async def test_concurrent_fetches_share_one_transfer(blob, fetcher):
     await fetcher.fetch(blob.cid)  # a local blob causes no request
 
 
+@pytest.mark.search
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
@@ -154,6 +155,7 @@ async def test_holder_that_sends_corrupt_chunks_is_dropped(blob, fetcher, change
     assert honest.bytes <= blob.manifest.size
 
 
+@pytest.mark.search
 async def test_fetch_fails_when_all_holders_send_corrupt_chunks(blob, fetcher, tmp_path):
     fetcher.peers = Others(Kept(blob, lambda piece: piece[:-1]), None, Nothing(blob))
     with pytest.raises(NoBlobError, match="sent corrupt data") as raised:

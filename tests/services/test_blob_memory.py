@@ -55,7 +55,7 @@ def start(fleet, name):
     return fleet.start("--data", str(fleet.folder / name))
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 @pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="memory usage is read from /proc")
 @pytest.mark.parametrize("size", [128 << 20, 5 << 30], ids=["128M", "5G"])
 def test_memory_used_for_a_blob_transfer_does_not_grow_with_the_blob_size(fleet, tmp_path, size):

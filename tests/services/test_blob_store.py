@@ -120,6 +120,7 @@ def test_interrupted_transfer_resumes(store, tmp_path):
     second.close()
 
 
+@pytest.mark.search
 def test_corrupt_chunk_is_not_written(store, tmp_path):
     blob = scan(a_file(tmp_path, MANY))
     incoming = IncomingBlob(store, blob.cid, blob.manifest)
@@ -293,6 +294,7 @@ def test_adding_or_removing_a_blob_does_not_scan_the_other_blobs(store, tmp_path
     assert not {*others, str(store.root / "contents"), str(store.root / "manifests")} & {*looks}
 
 
+@pytest.mark.guarantee("deduplication")
 def test_deduplication_does_not_reveal_the_contents_of_a_saved_session(store, tmp_path):
     """Sending a guess must not reveal whether a saved session contains it."""
     saved = {"session.json": b"{}", "interpreter.image": MANY, "files": b"pin=1234"}

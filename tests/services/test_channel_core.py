@@ -162,6 +162,7 @@ def test_unbuffered_send_waits_for_acknowledgement():
     )
 
 
+@pytest.mark.search
 def test_close_is_reported_only_after_unacknowledged_values_are_redelivered():
     tell(
         Bench(c=1),

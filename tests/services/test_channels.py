@@ -149,6 +149,7 @@ async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place
 
 
 # --- nothing is lost ---
+@pytest.mark.search
 @pytest.mark.slow
 async def test_no_value_is_lost_when_a_receive_call_is_cancelled(place):
     """The receive is cancelled at every point."""
@@ -195,6 +196,7 @@ async def test_cancelled_send_is_not_delivered(place):
     assert await receiving == "this"
 
 
+@pytest.mark.search
 async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place):
     """The receiver dies between the response and its acknowledgement."""
     channel = Channel.make(str, 2)
@@ -254,6 +256,7 @@ async def test_value_returns_to_its_position_when_processing_fails(place, error,
     assert seen == ["a", "a", "b"]
 
 
+@pytest.mark.search
 async def test_processed_value_is_acknowledged_although_its_task_is_cancelled_then(place):
     _, there = place.over(channel := Channel.make(str))
     sending = asyncio.ensure_future(channel.send("a"))
@@ -275,6 +278,7 @@ async def test_unbuffered_send_returns_once_its_value_is_processed(place):
     await sending
 
 
+@pytest.mark.search
 async def test_values_that_a_batch_receiver_has_not_acknowledged_are_redelivered_when_it_dies(place):
     channel = Channel.make(str, 4)
     connection, there = place.over(channel)
@@ -353,6 +357,7 @@ async def test_unbuffered_value_goes_to_another_receiver_if_the_first_one_dies(p
     await sending
 
 
+@pytest.mark.search
 async def test_receivers_see_the_end_of_a_closed_channel_only_after_all_values_are_acknowledged(place):
     channel = Channel.make(str, 1)
     connection, there = place.over(channel)

@@ -84,6 +84,7 @@ async def test_get_with_a_connect_timeout_declares_no_body(node):
     assert not {"transfer-encoding", "content-length"} & server.asked[0].headers.keys()
 
 
+@pytest.mark.guarantee("wasi-http")
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_wasi_http_reaches_only_the_hosts_of_the_http_grant(node, isolation):
     async with WebServer({"/": "hello"}) as server:
@@ -107,6 +108,7 @@ async def test_plugin_sends_requests_during_its_calls(node, isolation):
         assert await process.stdout.read() == b"hellohello"
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.slow
 async def test_https_request_is_encrypted_although_a_tcp_grant_has_the_host(node, tmp_path):
@@ -129,6 +131,7 @@ async def test_long_body_is_sent_also_if_it_is_written_before_its_request(node, 
     assert server.asked[0].body == b"x" * 720_000
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -203,6 +206,7 @@ def sending(content, *, closes=True):
 HALF = b"HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nhalf"
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -289,6 +293,7 @@ async def test_kill_or_revocation_ends_a_request_in_progress(node, how, isolatio
         await closed.wait()
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -302,6 +307,7 @@ async def test_header_that_could_split_or_redirect_a_message_is_refused(node, na
     assert await run(node, code.command()) == (1 + 2 * case, b"")
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 async def test_headers_are_bounded(node):
     code = Code()
@@ -311,6 +317,7 @@ async def test_headers_are_bounded(node):
     assert "too many HTTP headers" in str(await (await node.spawn(code.command())).monitor())
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.parametrize("what", ["headers", "bodies", "requests"])
 async def test_headers_and_bodies_count_towards_the_memory_limit(node, what):
@@ -367,6 +374,7 @@ def head(*words):
     return records.encode_record(records.HEAD, payload) + records.encode_record(records.END, b"")
 
 
+@pytest.mark.guarantee("wasi-http")
 @pytest.mark.parametrize(
     ("content", "case"),
     [

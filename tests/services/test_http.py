@@ -101,6 +101,7 @@ async def test_invalid_url_raises(http):
 
 
 # --- the guard
+@pytest.mark.guarantee("environment-and-network")
 async def test_ungranted_host_or_method_is_refused():
     made = Http("example.org", methods=["GET"], dialer=NOBODY)
     for url in ("http://other.org/", "http://127.0.0.1/", "http://example.org:8080/", "http://localhost/"):
@@ -110,6 +111,7 @@ async def test_ungranted_host_or_method_is_refused():
         await made.post(url="http://example.org/", headers=[], body=b"", context=None)
 
 
+@pytest.mark.guarantee("environment-and-network")
 async def test_request_is_refused_if_a_granted_host_name_resolves_to_a_private_address():
     async def resolve(host, port):
         return ["10.0.0.1"]
@@ -234,6 +236,7 @@ async def test_request_limit_is_shared_by_all_capabilities_derived_from_a_grant(
     made.released()
 
 
+@pytest.mark.guarantee("environment-and-network")
 async def test_redirects_count_towards_the_request_limit(web):
     web.answers["/round"] = 302, {"Location": "/round"}, b""
     made = Http(f"site.test={web.at}", requests=2)

@@ -237,6 +237,7 @@ async def test_special_addresses_from_dns_are_skipped(address):
     assert outside.connected == [(PUBLIC, 80)]
 
 
+@pytest.mark.guarantee("environment-and-network")
 @pytest.mark.parametrize(
     "own",
     [
@@ -258,6 +259,7 @@ async def test_wildcard_does_not_reach_this_machine_by_any_form_of_its_address(o
     assert (outside.asked, outside.connected) == (["own.test"], [(PUBLIC, 80), ("203.1.1.1", 80)])
 
 
+@pytest.mark.guarantee("environment-and-network")
 @pytest.mark.parametrize(
     "layout",
     [

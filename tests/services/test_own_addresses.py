@@ -40,6 +40,7 @@ def test_address_is_refused_if_no_port_is_free_for_the_check(probe):
         dialer._is_local_address(ADDRESS)
 
 
+@pytest.mark.guarantee("environment-and-network")
 @pytest.mark.slow
 def test_secondary_addresses_and_local_ranges_are_recognised_under_nonlocal_bind(monkeypatch):
     if reason := unavailable_reason():

@@ -123,6 +123,7 @@ async def test_receiver_sends_one_acknowledgement_for_every_three_small_batches(
         await until(lambda: not outbox._in_flight)
 
 
+@pytest.mark.search
 async def test_single_batch_is_acknowledged_after_a_delay():
     async with PubSubNetwork(2) as (here, there), (await here.topic()).subscribe() as messages:
         await (await there.topic()).publish(b"one")

@@ -69,6 +69,7 @@ async def test_data_flows_both_ways(peer):
     assert await reader.read() == b""  # closed once the capability is released
 
 
+@pytest.mark.guarantee("environment-and-network")
 async def test_connections_count_towards_the_limit_while_they_are_dialled(peer):
     dialer = client(Tcp(peer.at, connections=2))
     found = await asyncio.gather(*[dialer.connect() for _ in range(6)], return_exceptions=True)
@@ -164,6 +165,7 @@ async def test_concurrent_reads_are_answered_in_order(peer):
     assert b"".join([bytes((await pull).content) for pull in pulls]) == b"12345"
 
 
+@pytest.mark.guarantee("environment-and-network")
 async def test_ungranted_destination_is_refused():
     dialer = Dialer(None, None, None)
     made = Tcp("redis.test:6379", "*.db.test:5432", dialer=dialer)

@@ -103,6 +103,7 @@ HOSTILE = {
 }
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("case", HOSTILE)
 async def test_invalid_tls_settings_are_reported_and_nothing_is_sent(case):
     content, said = HOSTILE[case]
@@ -113,6 +114,7 @@ async def test_invalid_tls_settings_are_reported_and_nothing_is_sent(case):
     assert not peer.written
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("label", [b"ENCRYPTED ", b"", b"EC ", b"RSA "])
 def test_costly_key_is_not_decrypted_under_any_label(tmp_path, monkeypatch, label):
     identity = Authority(tmp_path).issue("me", encryption=BestAvailableEncryption(b"sesame")).read_bytes()
@@ -122,6 +124,7 @@ def test_costly_key_is_not_decrypted_under_any_label(tmp_path, monkeypatch, labe
         TlsSettings(identity=identity.replace(b"ENCRYPTED ", label), password="sesame").create_context()
 
 
+@pytest.mark.guarantee("tls")
 @pytest.mark.parametrize("field", ["roots", "identity"])
 def test_parsing_of_costly_certificates_stops_early(tmp_path, monkeypatch, field):
     content = Authority(tmp_path).issue("me").read_bytes() * 5 + CERTIFICATE  # the last one is invalid
@@ -130,6 +133,7 @@ def test_parsing_of_costly_certificates_stops_early(tmp_path, monkeypatch, field
         TlsSettings(**{field: content}).create_context()
 
 
+@pytest.mark.guarantee("tls")
 async def test_cancelled_tls_work_is_charged_and_delays_only_its_account():
     own, sibling, stranger = TlsWork(), TlsWork(), TlsWork()
     stranger.account = "other"

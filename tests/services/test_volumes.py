@@ -238,6 +238,7 @@ async def test_policy_grants_volumes_by_name(tmp_path):
         await there.spawn(SLEEP, dirs={"/data": there.volume("kept")})
 
 
+@pytest.mark.guarantee("authority")
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["directory", "blob"])
 async def test_revocation_reaches_volumes_that_another_account_holds(world, kind):

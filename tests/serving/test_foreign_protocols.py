@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.nightly
+pytestmark = pytest.mark.upstream
 
 HERE = Path(__file__).parent / "foreign"
 SOURCE = Path(__file__).parent.parent.parent / "src"

@@ -11,6 +11,7 @@ def read(url=b"/", *headers, method="GET", version="1.1", hosts=(HOST,)):
     return read_head(method, url, version, [*hosts, *headers])
 
 
+@pytest.mark.guarantee("routes")
 def test_routed_request_reaches_only_its_service_which_does_not_see_the_header():
     routed = (b"wetware-route", b"ada/web")
     read_head("GET", b"/", "1.1", headers := [routed, HOST], b"ada/web")

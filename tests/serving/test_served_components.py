@@ -56,6 +56,7 @@ async def end_upload(client):
         await client.reader.readuntil(b"0\r\n\r\n")
 
 
+@pytest.mark.guarantee("wasi-http")
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_each_request_gets_a_fresh_instance(node, isolation):
     code = Code()
@@ -216,6 +217,7 @@ def test_scaling_follows_the_waiting_requests():
     assert not scaling.should_add(100)
 
 
+@pytest.mark.guarantee("request-stream")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize(
@@ -248,6 +250,7 @@ async def test_failing_handler_fails_only_its_request(node, caplog, failure, sta
     assert (await get(site.address)).status == 200
 
 
+@pytest.mark.guarantee("wasi-http")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize("ending", ["return", "unreachable", "drop", "trailers", "short"])

@@ -267,6 +267,7 @@ async def test_application_exception_gets_500(node):
     assert (await get(process.site.address)).status == 200
 
 
+@pytest.mark.guarantee("serving")
 @ON_BOTH_NODES
 async def test_response_header_with_a_line_break_results_in_status_500(url):
     """A header value with a line break would inject another header or response."""

@@ -14,7 +14,7 @@ from web_server import WebServer
 
 from wetware import Node
 
-pytestmark = pytest.mark.nightly
+pytestmark = pytest.mark.upstream
 
 SOURCES = ROOT / "tests" / "guests" / "web"
 

@@ -116,11 +116,13 @@ async def test_other_exceptions_are_named_and_never_rebuilt(shop):
     assert "has run, but its result cannot be returned: a value of type object" in str(error)
 
 
+@pytest.mark.guarantee("actor-errors")
 @pytest.mark.parametrize("name", ["SystemExit", "KeyboardInterrupt", "StopIteration", "print", "Exception"])
 def test_name_from_an_actor_selects_only_ordinary_exceptions(name):
     assert type(builtin_error(name, "x", True)).__name__ == "RuntimeError"
 
 
+@pytest.mark.guarantee("actor-errors")
 def test_remote_traceback_is_bounded_and_cannot_control_a_terminal():
     assert str(remote_traceback("a\x1b[2J\r\nb")) == "in the actor:\na[2J\nb"
     assert len(str(remote_traceback("x" * 100_000))) < 10_000
@@ -146,6 +148,7 @@ async def test_burst_of_failures_keeps_each_ones_details(shop):
     assert [str(each) for each in errors if isinstance(each, TimeoutError)] == [*map(str, range(300))]
 
 
+@pytest.mark.guarantee("actor-errors")
 async def test_only_the_creator_gets_the_details_of_an_error(node, shop):
     await node.cap_store.set("shop", shop)
     others = await node.cap_store.get("shop"), await process_of(shop).capability(), Proxy(leash(shop))
@@ -163,6 +166,7 @@ async def test_only_the_creator_gets_the_details_of_an_error(node, shop):
     await node.cap_store.delete("shop")
 
 
+@pytest.mark.guarantee("actor-errors")
 async def test_secret_never_goes_to_a_stranger_whose_handle_the_actor_returns(shop):
     seen = []
 

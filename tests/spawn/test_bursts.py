@@ -200,6 +200,7 @@ async def test_actor_calls_a_healthy_actor_while_its_calls_to_a_paused_one_wait(
         assert await caller.call_past(paused, exported(Peer())) == 2000
 
 
+@pytest.mark.guarantee("waiting-calls")
 async def test_replies_for_a_guest_that_never_reads_are_bounded_and_do_not_end_it(node, monkeypatch):
     monkeypatch.setattr(buffer_charge, "MAX_ROOM_WAIT_SECONDS", 0)
     is_deaf, returned = asyncio.Event(), []

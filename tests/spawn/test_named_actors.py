@@ -147,6 +147,7 @@ async def test_types_pass_a_leash_and_an_actors_own_lookup(node, till):
         assert await asyncio.gather(asker.ask("till"), asker.ask("leashed")) == ["Decimal('23.90')"] * 2
 
 
+@pytest.mark.guarantee("calls-by-name")
 async def test_approved_call_has_only_the_plain_data_that_its_approver_has_seen(node, till):
     seen = []
     await node.cap_store.set("asking", leash(till, ask=lambda call: seen.append(call.arguments) is None))
@@ -172,6 +173,7 @@ async def test_sandbox_decides_with_its_own_option(node, till, typed, expected):
     assert result.stdout == 2 * expected, result.stderr
 
 
+@pytest.mark.guarantee("calls-by-name")
 @pytest.mark.parametrize("seed", range(5))
 def test_offer_has_the_bytes_of_an_untyped_call(seed):
     values = samples.values(seed)
@@ -186,6 +188,7 @@ def test_offer_has_the_bytes_of_an_untyped_call(seed):
     assert plain_data.encode_converted(restored) == plain_data.encode(arrived)
 
 
+@pytest.mark.guarantee("calls-by-name")
 async def test_named_callee_cannot_make_its_caller_build_more_than_decimals(node):
     class Forger(HostObject.Server):
         async def call(self, **_):

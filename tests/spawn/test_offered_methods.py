@@ -191,6 +191,7 @@ await user.hello()
 """
 
 
+@pytest.mark.guarantee("granted-objects")
 @pytest.mark.filterwarnings("ignore:Core Pydantic V1")
 @pytest.mark.parametrize(
     "framework", ["pydantic2", *(pytest.param(each, marks=pytest.mark.slow) for each in FRAMEWORKS)]
@@ -208,6 +209,7 @@ async def test_no_snippet_learns_the_secret_field_of_a_record(node, request, fra
     assert "CANARY" in caplog.text, "the error of `verify` has the secret"
 
 
+@pytest.mark.guarantee("granted-objects")
 async def test_only_offers_a_method_of_the_framework(node, caplog):
     class Settings(pydantic.BaseModel):
         name: str = "ada"
@@ -231,6 +233,7 @@ def test_named_tuple_cannot_be_searched():
     assert list(exported(Login("CANARY")).functions) == ["hello"]
 
 
+@pytest.mark.guarantee("granted-objects")
 def test_listing_methods_evaluates_no_descriptor(caplog):
     evaluated = []
 

@@ -115,6 +115,7 @@ class Shop:
         return [session, number]
 
 
+@pytest.mark.guarantee("hidden-arguments")
 @pytest.mark.parametrize(
     "function",
     [
@@ -229,6 +230,7 @@ async def test_decimal_parameter_takes_an_integer_but_no_float():
             await client(charge)(wrong)
 
 
+@pytest.mark.guarantee("typed-values")
 async def test_leash_judges_the_value_that_the_function_gets():
     got = []
     records = []

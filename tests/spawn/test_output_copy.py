@@ -69,6 +69,7 @@ async def test_failed_read_is_reported_unless_the_node_is_lost(capsys, caplog, e
     assert caplog.text.count("no longer copied") == warnings
 
 
+@pytest.mark.guarantee("terminals")
 @pytest.mark.parametrize("is_terminal", [True, False])
 async def test_inherited_escape_sequences_do_not_reach_a_terminal(monkeypatch, is_terminal):
     buffer = replace_stdout(monkeypatch, isatty=lambda _: is_terminal)

@@ -135,6 +135,7 @@ async def test_call_that_fits_only_as_json_still_fits(received):
     assert [parts for _, parts in received[1:]] == [0, 0]
 
 
+@pytest.mark.guarantee("raw-parts")
 async def test_parts_count_towards_the_limit():
     size = MAX_ARGUMENT_BYTES
     reply = await send(exported(Store()), [None], [[[0, 0], size, False]], bytes(size))
@@ -164,6 +165,7 @@ async def test_reply_has_parts_only_if_its_caller_asks():
     assert finish(restoring_result(plain_data.decode(bytes(reply.result)), reply.parts)) == BYTES
 
 
+@pytest.mark.guarantee("raw-parts")
 async def test_hidden_field_does_not_leave_as_a_part():
     @dataclasses.dataclass
     class Shown:
@@ -177,6 +179,7 @@ async def test_hidden_field_does_not_leave_as_a_part():
     assert b"secret" not in bytes(reply.result)
 
 
+@pytest.mark.guarantee("raw-parts")
 @pytest.mark.parametrize(
     ("positional", "places", "parts"),
     [
@@ -218,6 +221,7 @@ async def test_approver_is_not_asked_about_parts_that_it_cannot_read():
     assert (await send(leashed, [None], None, BYTES)).raised == "PermissionError"
 
 
+@pytest.mark.guarantee("raw-parts")
 async def test_approval_of_one_part_does_not_cover_another(monkeypatch):
     keys = []
 
@@ -232,6 +236,7 @@ async def test_approval_of_one_part_does_not_cover_another(monkeypatch):
     assert keys[0] == keys[1] != keys[2]
 
 
+@pytest.mark.guarantee("raw-parts")
 async def test_probe_uses_up_no_call_and_carries_nothing():
     store = await probed(leash(Store(), only=["echo"], max_calls=2))
     assert await store.echo(BYTES) == BYTES
@@ -241,6 +246,7 @@ async def test_probe_uses_up_no_call_and_carries_nothing():
         assert reply.raised == "PermissionError"
 
 
+@pytest.mark.guarantee("raw-parts")
 @pytest.mark.parametrize("has_journal", [False, True])
 async def test_keyed_call_never_passes_parts_that_its_key_does_not_cover(monkeypatch, has_journal):
     store = Store()

@@ -47,6 +47,7 @@ def taking(hint):
     return take
 
 
+@pytest.mark.guarantee("typed-value-cost")
 @pytest.mark.parametrize(
     ("hint", "value"),
     [
@@ -145,6 +146,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.guarantee("typed-value-cost")
 @pytest.mark.slow
 def test_library_is_imported_only_for_a_hint_that_admits_it_and_off_the_loop():
     done = subprocess.run([sys.executable, "-c", IMPORTS], capture_output=True, text=True, check=False)
@@ -158,6 +160,7 @@ def wide(count):  # each item takes 38 MiB
 """
 
 
+@pytest.mark.guarantee("typed-value-cost")
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 def test_value_cannot_exceed_the_memory_limit_of_its_sender(isolation):

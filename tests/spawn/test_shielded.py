@@ -172,6 +172,7 @@ async def test_shielded_call_survives_the_revocation_of_its_leash():
     assert await outcome(bank, Proxy(exported(bank))) == "deposited"
 
 
+@pytest.mark.guarantee("shielded-calls")
 async def test_cancelled_shielded_call_keeps_its_slot_and_its_charge():
     bank = Bank()
     async with Vat(exported(bank, max_concurrent_calls=1)) as callee, Vat() as caller:

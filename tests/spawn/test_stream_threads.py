@@ -76,6 +76,7 @@ def db(tmp_path):
         connection.close()
 
 
+@pytest.mark.guarantee("streams")
 async def test_workers_generator_keeps_its_thread_and_takes_no_slot(db):
     worker = Proxy(exported(db, call_in="thread", max_concurrent_calls=1))
     streams = [await worker.rows() for _ in range(3)]
@@ -160,6 +161,7 @@ async def test_cancelled_reads_do_not_queue_up_in_a_streams_thread():
     assert await threads.call(read, ExitStack(), source) == [1]
 
 
+@pytest.mark.guarantee("streams")
 async def test_threads_of_streams_are_limited(db, monkeypatch):
     monkeypatch.setattr(call_threads, "MAX_STREAM_THREADS", 2)
     worker = Proxy(exported(db, call_in="thread"))
@@ -181,6 +183,7 @@ class Shop:
         return exported(Shop())
 
 
+@pytest.mark.guarantee("streams")
 async def test_one_stream_more_than_the_limit_raises_also_through_returned_objects(monkeypatch):
     monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 0)
     shop = Proxy(exported(exported(Shop(), max_open_streams=2), max_open_streams=5))
@@ -218,6 +221,7 @@ def test_abandoned_and_cut_off_streams_end_with_their_step(db, isolation, caplog
     assert "unfinished" not in caplog.text
 
 
+@pytest.mark.guarantee("streams")
 @pytest.mark.slow
 @pytest.mark.parametrize("share", [exported, leash])
 def test_kept_stream_outlives_its_step_with_a_warning_and_ends_with_the_sandbox(db, share, caplog):
@@ -336,6 +340,7 @@ def report(words: list[str]):
     return vars(argparse.ArgumentParser().parse_args(words))
 
 
+@pytest.mark.guarantee("streams")
 @pytest.mark.slow
 @pytest.mark.parametrize("call_in", ["caller", "thread", "node"])
 def test_system_exit_of_a_function_or_a_tool_fails_only_its_call(call_in):

@@ -85,6 +85,7 @@ def only_warning(caplog):
     return message
 
 
+@pytest.mark.guarantee("host-results")
 @pytest.mark.parametrize("typed", [False, True])
 @pytest.mark.parametrize(
     ("hint", "value", "name"),
@@ -143,6 +144,7 @@ def test_arrays_and_frames_describe_their_data(caplog):
     assert caplog.messages == []
 
 
+@pytest.mark.guarantee("host-results")
 @pytest.mark.parametrize("hint", [None, list[str], PublicDict])
 def test_warning_shows_no_key_that_may_be_data(hint, caplog):
     called(returning({"CANARY": 1}, hint))
@@ -200,6 +202,7 @@ class Overriding(Users):
         return ADA
 
 
+@pytest.mark.guarantee("host-results")
 @pytest.mark.parametrize("typed", [False, True])
 @pytest.mark.parametrize(
     ("granted", "method"),

@@ -71,6 +71,7 @@ async def world(tmp_path):
         yield SimpleNamespace(node=node, cluster=cluster, gateway=gateway, admin=admin, **functions)
 
 
+@pytest.mark.guarantee("tokens")
 async def test_only_hashes_are_stored_where_only_operators_write(world):
     token = await world.admin.create_token("one", "ada")
     [item] = [each async for each in InternalRecords(world.node.features.kv.store.service).items("gateway/")]
@@ -87,6 +88,7 @@ async def test_only_hashes_are_stored_where_only_operators_write(world):
         await world.admin.create_token("one", "eve")
 
 
+@pytest.mark.guarantee("token-secrets")
 async def test_administrator_sets_a_secret_for_one_account_only(world):
     ada, bob = await world.session_of("ada"), await world.session_of("bob")
     await world.admin.set_template("mail", {**SHARED, "secrets": {"KEY": "mail"}})
@@ -113,6 +115,7 @@ async def test_administrator_sets_a_secret_for_one_account_only(world):
         await world.admin.secrets("ada").remove("mail")
 
 
+@pytest.mark.guarantee("gateway-key")
 async def test_key_of_a_gateway_reaches_nothing_without_a_token(world):
     token = await world.admin.create_token("one", "ada")
     assert [extra.name for extra in world.gateway.session.extra] == ["gateway"]
@@ -123,6 +126,7 @@ async def test_key_of_a_gateway_reaches_nothing_without_a_token(world):
             await world.open_session(text)
 
 
+@pytest.mark.guarantee("templates")
 async def test_request_cannot_carry_a_grant_or_use_the_template_of_another(world):
     await world.admin.set_template("hers", {"accounts": ["ada"]})
     ada, bob = await world.session_of("ada"), await world.session_of("bob")
@@ -139,6 +143,7 @@ async def test_request_cannot_carry_a_grant_or_use_the_template_of_another(world
             await bob.call(method)
 
 
+@pytest.mark.guarantee("templates")
 async def test_template_and_policy_both_limit_a_run(world):
     ada = await world.session_of("ada")
     await world.admin.set_template("default", {**SHARED, "env": {"A": "b"}})
@@ -154,6 +159,7 @@ async def test_template_and_policy_both_limit_a_run(world):
         await ada.call("run", source="1")
 
 
+@pytest.mark.guarantee("templates")
 async def test_code_is_isolated_unless_its_template_says_otherwise(world):
     ada, before = await world.session_of("ada"), len(world.node.ps())
     assert (await world.node.features.tokens.sandbox_spec(ada.account, ""))["isolation"] == "process"
@@ -307,6 +313,7 @@ async def test_user_of_a_template_gets_own_modules_first_and_hints_without_optio
         assert (hint in said, "packages=" in said) == (True, False), said
 
 
+@pytest.mark.guarantee("shared-imports")
 @pytest.mark.slow
 @pytest.mark.usefixtures("extras")
 async def test_only_the_image_of_the_extras_is_shared_between_accounts(world):
@@ -325,6 +332,7 @@ async def test_only_the_image_of_the_extras_is_shared_between_accounts(world):
     assert await mark(ada, "own") == await mark(ada, "own") != await mark(bob, "own")
 
 
+@pytest.mark.guarantee("shared-imports")
 @pytest.mark.slow
 @pytest.mark.usefixtures("extras")
 async def test_only_the_intact_image_of_the_extras_comes_from_the_disk(world, tmp_path, caplog):
@@ -360,6 +368,7 @@ async def test_only_the_intact_image_of_the_extras_comes_from_the_disk(world, tm
     assert "its content is damaged" in caplog.text
 
 
+@pytest.mark.guarantee("tokens")
 async def test_node_limits_an_access_token_to_its_sandbox(world):
     await world.admin.set_template("default", SHARED)
     token = (await world.admin.create_token("one", "bob")).secret
@@ -380,6 +389,7 @@ async def test_node_limits_an_access_token_to_its_sandbox(world):
             await request()
 
 
+@pytest.mark.guarantee("revoked-tokens")
 @pytest.mark.parametrize("how", ["revoke", "deny", "purge", "gateway loses its grant"])
 async def test_session_ends_on_the_node(world, how):
     token = await world.admin.create_token("one", "ada")
@@ -399,6 +409,7 @@ async def test_session_ends_on_the_node(world, how):
         await world.open_session(token.secret)
 
 
+@pytest.mark.guarantee("revoked-tokens")
 async def test_node_that_cannot_read_the_store_ends_its_sessions(world, monkeypatch):
     assert service.MAX_UNCONFIRMED_SECONDS < 5
     monkeypatch.setattr(service, "CHECK_INTERVAL_SECONDS", 0.01)
@@ -414,6 +425,7 @@ async def test_node_that_cannot_read_the_store_ends_its_sessions(world, monkeypa
         await session.call("ended")
 
 
+@pytest.mark.guarantee("revoked-tokens")
 @pytest.mark.slow
 async def test_stall_ends_no_session_and_lets_no_revoked_token_start_work(world, monkeypatch):
     tokens, called = world.node.features.tokens.service(), []

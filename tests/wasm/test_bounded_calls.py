@@ -50,6 +50,7 @@ def calling(code):
       (memory (export "memory") 1000) (func (export "_start") {code}))""".encode()
 
 
+@pytest.mark.guarantee("termination")
 @ON_BOTH_NODES
 @pytest.mark.slow
 @pytest.mark.parametrize("call", ["$random", "$args"])

@@ -287,6 +287,7 @@ def test_concurrent_threads_create_a_single_cache_secret(tmp_path):
     assert [p.name for p in directory.iterdir()] == ["secret"]
 
 
+@pytest.mark.search
 def test_corrupt_secret_is_regenerated(cache):
     path = cache.store(key(), CODE)
     (cache.directory / "secret").write_bytes(b"short")

@@ -57,6 +57,7 @@ def forged(text):
     return struct.pack("<I", len(text)) + text.encode()
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.skipif(bool(missing_isolation_layers()), reason="needs Landlock and seccomp")
 async def test_compiler_reaches_no_file_network_or_process(compiler, tmp_path):
     (secret := tmp_path / "secret").write_text("key")
@@ -81,6 +82,7 @@ async def test_compiler_reaches_no_file_network_or_process(compiler, tmp_path):
     assert await compiler.call(partial(OwnedFile.read, OwnedFile(secret))) == b"key"
 
 
+@pytest.mark.guarantee("helper-processes")
 async def test_compiler_process_serves_one_account(compiler, monkeypatch):
     monkeypatch.setattr(compiling, "CHILD_IDLE_TIMEOUT_SECONDS", 1000)
     monkeypatch.setattr(compiling, "MAX_IDLE_CHILDREN", 2)
@@ -94,6 +96,7 @@ async def test_compiler_process_that_got_a_file_is_not_reused(compiler):
     assert await compiler.call(partial(os.getpid)) != pid
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.slow
 @pytest.mark.parametrize(("code", "error"), [(0, LimitError), (1, BrokenError)])
 async def test_oversized_reply_is_refused_before_it_is_read(compiler, code, error):
@@ -119,6 +122,7 @@ def test_results_keep_their_values_and_types():
     assert (type(missing), str(missing)) == (FileNotFoundError, str(errors[1]))
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.parametrize(
     "content",
     [

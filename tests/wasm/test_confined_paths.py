@@ -76,6 +76,7 @@ def test_path_inside_the_grant_is_found(store, path, kind):
     assert store.stat_at(3, 1, path).filetype == kind
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.parametrize(
     ("path", "code"),
     [
@@ -130,6 +131,7 @@ def test_walker_holds_a_bounded_number_of_descriptors(tmp_path, monkeypatch):
         assert error_of(store.stat_at, 3, 1, deep + "y") == "name-too-long"
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.seeds(range(300), quick=6)
 def test_random_calls_give_the_same_results_on_both_routes_and_stay_inside(tmp_path, monkeypatch, seed):
     outcomes, nested = [], bool(seed % 2)
@@ -187,6 +189,7 @@ def test_walker_does_not_leave_through_a_folder_that_is_moved_upwards(tmp_path, 
         assert store.stat_at(3, 1, "d/e/f/../../../a").size == len("w/a")
 
 
+@pytest.mark.guarantee("files")
 @pytest.mark.slow
 @pytest.mark.seeds(range(40), quick=2)
 def test_random_calls_stay_inside_beside_concurrent_renames(tmp_path, route, seed):

@@ -85,6 +85,7 @@ def port():
         yield server.getsockname()[1]
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
 def test_confined_process_can_access_only_its_grants(tmp_path, port):
     for name in ("read-only", "writable"):
@@ -111,6 +112,7 @@ def test_confined_process_can_open_no_file_if_no_directory_is_granted(tmp_path, 
     assert done_by(tmp_path, tmp_path, port, granted=False) == ["take memory"]
 
 
+@pytest.mark.guarantee("process-isolation")
 def test_worker_that_loads_code_gains_nothing_else(tmp_path, port):
     (tmp_path / "file").write_text("content")
     assert done_by(tmp_path, tmp_path, port, granted=False, loads_late=True) == ["make code", "take memory"]
@@ -208,6 +210,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.slow
 @pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
 @pytest.mark.parametrize(("layer", "call"), [("Landlock", "444"), ("Landlock", "446"), ("seccomp", "0")])

@@ -74,6 +74,7 @@ def patched(selected):
     return selected
 
 
+@pytest.mark.guarantee("engine-library")
 @pytest.mark.parametrize(
     ("create", "problem"),
     [
@@ -135,6 +136,7 @@ def test_extra_that_another_library_has_compiled_is_reported(
     assert (MESSAGE in caplog.text) == is_reported
 
 
+@pytest.mark.guarantee("engine-library")
 def test_no_helper_starts_after_the_library_is_replaced_but_a_link_may_change(selected, tmp_path):
     target = tmp_path / "target"
     target.write_bytes(stub(PATCH))
@@ -156,6 +158,7 @@ def test_writable_grant_with_the_library_is_reported(selected, caplog):
     assert f"may replace wasmtime's library {selected}" in caplog.text
 
 
+@pytest.mark.guarantee("engine-library")
 @pytest.mark.slow
 def test_node_and_helpers_use_the_selected_library_and_compile_again_once(patched, tmp_path):
     cache = str(tmp_path / "cache")
@@ -166,6 +169,7 @@ def test_node_and_helpers_use_the_selected_library_and_compile_again_once(patche
     assert (first.stderr.count(MESSAGE), second.stderr.count(MESSAGE), second.returncode) == (1, 0, 0)
 
 
+@pytest.mark.guarantee("engine-library")
 @pytest.mark.slow
 def test_installed_code_of_another_library_is_not_used(patched, tmp_path):
     script = f"""

@@ -53,6 +53,7 @@ def evaluate(probe, expression, **options):
     return ast.literal_eval(probe("show", expression, **options).process.communicate()[0].decode())
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.parametrize("has_dependencies", [False, True], ids=["project", "target"])
 def test_helper_imports_only_from_the_installation(probe, tmp_path, monkeypatch, has_dependencies):
     (project := tmp_path / "project").mkdir()
@@ -81,6 +82,7 @@ async def test_writable_grant_from_which_the_program_imports_warns_once(tmp_path
     assert warnings == [0, 0, 1, 1]
 
 
+@pytest.mark.guarantee("helper-processes")
 def test_helper_gets_only_listed_variables(probe, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", "secret")
     monkeypatch.setenv("LANG", "C.UTF-8")
@@ -121,6 +123,7 @@ def test_helper_outlives_the_thread_that_started_it(probe):
     os.close(writes)
 
 
+@pytest.mark.guarantee("helper-processes")
 @pytest.mark.slow
 def test_helper_ends_with_a_killed_node_whose_forked_child_lives(tmp_path):
     (sites := tmp_path / "site-packages").mkdir()

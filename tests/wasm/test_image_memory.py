@@ -116,6 +116,7 @@ def test_memory_cannot_grow_beyond_its_reserved_address_range(image):
         memory.grow(ROOM + PAGE_BYTES)
 
 
+@pytest.mark.search
 def test_memory_images_match_plain_copies_after_random_operations(pages, image):
     rng = random.Random(3)
     memory = memory_of(image)

@@ -33,6 +33,7 @@ MALFORMED = {
 }
 
 
+@pytest.mark.guarantee("installing-packages")
 @pytest.mark.parametrize("case", MALFORMED)
 async def test_malformed_call_to_the_installer_is_refused_and_downloads_nothing(case, monkeypatch, caplog):
     downloads, replies = [], asyncio.Queue()

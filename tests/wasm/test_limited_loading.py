@@ -274,6 +274,7 @@ async def test_files_that_are_kept_for_workers_are_limited(monkeypatch):
                 await asyncio.sleep(0.01)
 
 
+@pytest.mark.guarantee("loading")
 async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(node, monkeypatch):
     def unpack(source):
         return unpacking.unpack(node._parts[3].compiler, Cid.of(source), source)
@@ -288,6 +289,7 @@ async def test_compressed_and_crowded_archives_are_unpacked_outside_the_node(nod
         await unpack(create_archive({str(n): b"" for n in range(unpacking.MAX_INLINE_FILES + 1)}))
 
 
+@pytest.mark.guarantee("loading")
 async def test_cached_and_tiny_programs_never_wait_for_the_compiler(node, monkeypatch):
     async def endless(*_arguments, **_options):
         busy.set()
@@ -306,6 +308,7 @@ async def test_cached_and_tiny_programs_never_wait_for_the_compiler(node, monkey
     assert not node._parts[3].compiler.turns._queues
 
 
+@pytest.mark.guarantee("compiling")
 @pytest.mark.parametrize(
     "origin", ["account", "isolated sandbox", pytest.param("isolated spawn", marks=pytest.mark.slow)]
 )
@@ -319,6 +322,7 @@ async def test_tiny_module_of_a_guest_is_compiled_outside_the_node(node, monkeyp
         assert await (await node.spawn(TINY, isolation="process")).wait() == 0
 
 
+@pytest.mark.guarantee("loading")
 async def test_accounts_take_turns():
     async def load(account):
         current_turn()
@@ -371,6 +375,7 @@ def test_oversized_result_stays_in_the_compiler_process(tmp_path, monkeypatch):
     assert (caught.value.limit, caught.value.allowed) == ("compile-output", 1000)
 
 
+@pytest.mark.guarantee("process-isolation")
 async def test_uncached_code_for_workers_is_sealed(node):
     own, source = node._parts[3].compiler, wat_to_wasm(TINY)
     own.cache = None
@@ -405,6 +410,7 @@ async def test_resident_program_neither_yields_to_others_nor_displaces_them(monk
         assert [own.get_if_loaded(each.cid) is each for each in programs] == [True, False, True, True]
 
 
+@pytest.mark.guarantee("loading")
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_linking_happens_outside_the_node_and_failures_do_not_fill_the_cache(tmp_path, monkeypatch):

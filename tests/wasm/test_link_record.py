@@ -22,6 +22,7 @@ def test_last_record_replaces_earlier_ones():
     assert LinkRecord.read(COMPONENT + LinkRecord(table=3).encode() + latest.encode()) == latest
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.parametrize(
     ("appended", "problem"),
     [

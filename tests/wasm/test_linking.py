@@ -266,6 +266,7 @@ def test_pointer_to_an_export_of_the_interpreter_that_is_no_function_gets_a_stub
     assert [source for source, _ in layout.functions] == ["places"]
 
 
+@pytest.mark.search
 def test_linking_a_corrupted_library_either_succeeds_or_raises_local_error():
     """For any truncation or wrong byte, linking either succeeds or raises a library error."""
     text = f"""{BASES} {MEMORY} (data (global.get 0) "data") (start $f) (func $f (export "PyInit_fast"))

@@ -86,6 +86,7 @@ def test_pooled_memory_is_not_reused_for_another_reservation_guard_or_kind(other
     assert memories.allocate(None, other) is not first
 
 
+@pytest.mark.guarantee("guard-regions")
 @pytest.mark.parametrize("lacking", ["size", "reserved", "guard"])
 def test_engine_refuses_a_memory_that_does_not_meet_its_request(lacking, monkeypatch):
     allocate = Memories.allocate
@@ -134,6 +135,7 @@ def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
     assert [process.returncode for process in ran] == [0] + [134] * len(PLACES), said
 
 
+@pytest.mark.guarantee("guard-regions")
 @pytest.mark.parametrize("worker", [False, True], ids=["bounds checks", "guard pages"])
 def test_access_beyond_an_image_memory_traps_also_after_growth_and_reuse(tmp_path, monkeypatch, worker):
     (tmp_path / "image").write_bytes(os.urandom(32 * WASM_PAGE))
@@ -186,6 +188,7 @@ def test_reserved_address_range_is_inaccessible_beyond_the_current_memory_size(s
         memory.grow(memory.size + 7 * WASM_PAGE)
 
 
+@pytest.mark.guarantee("guard-regions")
 def test_image_memory_has_guards_on_both_sides(tmp_path):
     (tmp_path / "image").write_bytes(bytes(32 * WASM_PAGE))
     request = MemoryRequest(32 * WASM_PAGE, 4 << 30, 32 << 20)
@@ -209,6 +212,7 @@ def test_memory_keeps_its_content_and_guards_when_growth_moves_it_to_a_new_addre
         memory.grow(1 << 60)
 
 
+@pytest.mark.guarantee("reused-memory")
 @pytest.mark.parametrize("reserved", [0, 4 << 30])
 @pytest.mark.parametrize("pages", [1, 40])
 def test_reused_memory_is_reset(pages, reserved):

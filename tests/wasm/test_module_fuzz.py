@@ -15,6 +15,8 @@ from wetware.wasm.binary.instructions import GrowInstructionFinder, UnknownInstr
 from wetware.wasm.binary.module import read_module
 from wetware.wasm.compiling.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 
+pytestmark = pytest.mark.search
+
 EMPTY = b"\0asm\1\0\0\0"
 
 
@@ -54,7 +56,7 @@ def test_mutated_modules_parse_or_are_refused(seed):
     assert 30 < accepted < 2900  # the mutations are neither all harmless nor all fatal
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 def test_many_mutated_modules_parse_or_are_refused():
     random_ = random.Random(99)
     for _ in range(100_000):

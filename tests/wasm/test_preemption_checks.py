@@ -29,6 +29,7 @@ def run(content, *, ticks):
     return wasmtime.Instance(store, wasmtime.Module(engine, content), [tick]).exports(store)["f"](store)
 
 
+@pytest.mark.guarantee("termination")
 @pytest.mark.parametrize(
     ("results", "body", "expected"),
     [

@@ -107,6 +107,7 @@ def test_instrumenting_table_growth_keeps_existing_indices_unchanged():
     assert after.memories[:-1] == before.memories
 
 
+@pytest.mark.search
 def test_instrumenting_a_corrupted_module_raises_no_error():
     source, draw = wat_to_wasm(growing()), random.Random(7)
     for _ in range(2000):

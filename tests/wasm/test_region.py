@@ -33,6 +33,7 @@ def file(tmp_path):
         yield opened.fileno()
 
 
+@pytest.mark.guarantee("regions")
 @pytest.mark.parametrize(
     ("offset", "length"), [(-1, 1), (0, -1), (8, -4), (SIZE, 1), (SIZE - 1, 2), (2**64, 1), (0, 2**64)]
 )
@@ -84,6 +85,7 @@ def test_loan_shrinks_with_its_mapping_and_never_exceeds_it(mapping):
         mapping.lend(SIZE + 1)
 
 
+@pytest.mark.guarantee("offsets")
 @pytest.mark.parametrize("end", [Mapping.end_loan, Mapping.unmap])
 def test_holder_of_an_ended_loan_reaches_nothing(mapping, end):
     loan = mapping.lend(SIZE)

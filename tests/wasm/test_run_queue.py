@@ -29,6 +29,7 @@ def simulate(runners, sizes, *, woken=False, turn=SLICE):
     return pytest.approx([used[name] / used.total() for name in sizes], abs=0.01)
 
 
+@pytest.mark.guarantee("allowances")
 @pytest.mark.parametrize("runners", [1, 2, 3])
 def test_sandbox_with_forty_busy_processes_gets_one_share(runners):
     assert simulate(runners, {"a": 40, "b": 1, "c": 3}) == [1 / 3] * 3

@@ -132,6 +132,7 @@ def test_threads_share_the_memory(start):
     assert start(main, "(i32.store (i32.const 100) (i32.const 7))").reason == Exited(7)
 
 
+@pytest.mark.guarantee("thread-stores")
 def test_memory_size_seen_by_a_guest_thread_never_exceeds_the_real_size(start):
     thread = f"(drop (memory.grow (i32.const 3))) (i32.store (i32.const {(PAGES + 1) * PAGE}) (i32.const 7))"
     main = f"""{RUN_THREAD} {require(f"(i32.eq (memory.size) (i32.const {PAGES}))")}
@@ -174,11 +175,13 @@ def test_each_thread_has_its_own_exception_heap_outside_the_shared_memory(start)
     assert not any(shared.mapping.read(0, shared.size))
 
 
+@pytest.mark.guarantee("thread-stores")
 def test_exception_heap_is_never_the_shared_memory_whatever_its_size():
     assert ImageMemories().is_main_memory(MemoryRequest(PAGES * PAGE, 0, 0))
     assert not ImageMemories().is_main_memory(MemoryRequest(PAGES * PAGE, 0, 0, is_heap=True))
 
 
+@pytest.mark.guarantee("thread-stores")
 def test_shared_memory_is_not_reused_while_any_store_has_it(start):
     fiber = start(f"{RUN_THREAD} {WAIT}", FOREVER)
     shared = fiber.image_memory
@@ -188,6 +191,7 @@ def test_shared_memory_is_not_reused_while_any_store_has_it(start):
     assert (shared.stores, shared.owner, fiber.image_memory) == (0, None, None)
 
 
+@pytest.mark.guarantee("thread-stores")
 def test_thread_cannot_start_if_the_module_has_a_second_large_memory(start):
     assert start(f"(call $leave {SPAWN})", "", f"(memory {PAGES})").reason == Exited(0)
 
@@ -243,6 +247,7 @@ def test_resource_handle_can_be_used_from_another_thread(start):
     assert start(f"(drop (call $timer (i64.const 0))) {RUN_THREAD}", thread).reason == Exited(7)
 
 
+@pytest.mark.guarantee("threads")
 @pytest.mark.parametrize(
     "misuse",
     [

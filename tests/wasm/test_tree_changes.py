@@ -171,6 +171,7 @@ def file_of(inode, chunks):
     ]
 
 
+@pytest.mark.guarantee("worker-files")
 async def test_worker_cannot_make_the_node_hold_more_files_than_its_limit():
     first = file_of(9, 30)
     for further in (file_of(10, 30), file_of(10, 100)[:-1], [(DROP, 9, b"")] * 30_000):
@@ -186,6 +187,7 @@ async def test_unfinished_changes_of_a_killed_worker_have_no_effect():
     assert (list(files.nodes), ended) == ([9], "")
 
 
+@pytest.mark.guarantee("worker-files")
 @pytest.mark.slow
 @pytest.mark.seeds(range(500), quick=10)
 async def test_mutated_changes_are_refused_or_give_usable_files(seed):

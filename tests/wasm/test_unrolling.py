@@ -120,7 +120,7 @@ def test_generated_functions_give_the_same_results_after_unrolling():
     check(range(40))
 
 
-@pytest.mark.nightly
+@pytest.mark.soak
 def test_many_generated_functions_give_the_same_results_after_unrolling():
     check(range(40, 3_000))
 

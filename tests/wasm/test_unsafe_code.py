@@ -77,6 +77,7 @@ def violations(name, nodes):
     return found
 
 
+@pytest.mark.guarantee("raw-memory")
 def test_only_one_module_can_reach_memory_by_its_address(suspects):
     assert suspects.keys() >= {MEMORY, *CTYPES_USERS}
     assert {name: found for name, nodes in suspects.items() if (found := violations(name, nodes))} == {}
@@ -131,6 +132,7 @@ def offsets_in(layout):
     return [struct.calcsize(text[:at]) for at, letter in enumerate(text) if letter in "QB"]
 
 
+@pytest.mark.guarantee("c-declarations")
 @pytest.mark.parametrize(
     ("layout", "name", "fields"),
     [
@@ -218,6 +220,7 @@ def shape_of(function):
     return [0 if kind is None else ctypes.sizeof(kind) for kind in kinds]
 
 
+@pytest.mark.guarantee("c-declarations")
 def test_function_types_match_the_installed_wasmtime():
     libraries = vars(capi._library_holding_gil) | vars(capi._library_releasing_gil)
     ours = {name: shape_of(function) for name, function in libraries.items() if name[0] != "_"}

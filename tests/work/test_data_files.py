@@ -67,6 +67,7 @@ async def results(jobs):
     return {done.key: done async for done in jobs.results()}
 
 
+@pytest.mark.guarantee("job-files")
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
     jobs = await node.jobs("q")
@@ -94,6 +95,7 @@ async def test_subprocess_does_not_import_a_data_file(node):
     assert done.stdout == "own\n", done.stderr
 
 
+@pytest.mark.guarantee("job-files")
 @pytest.mark.slow
 async def test_data_file_is_neither_cached_bytecode_nor_an_installed_package(node):
     jobs = await node.jobs("q")
@@ -149,6 +151,7 @@ on_purpose += "; git commit -qm x; git show"
 """
 
 
+@pytest.mark.guarantee("job-files")
 @pytest.mark.slow
 @pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
 @pytest.mark.parametrize("isolation", ["shared", "account"])
@@ -228,6 +231,7 @@ await jobs.add(["k"], files={{"k": {{name: header + marshal.dumps(compile("print
     assert {"own", "added"} & {*done.stdout.split()} == {"own"}, done.stdout + done.stderr
 
 
+@pytest.mark.guarantee("job-files")
 @pytest.mark.slow
 async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     jobs = await node.jobs("q")
@@ -255,6 +259,7 @@ async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path
 
 
 @pytest.mark.slow
+@pytest.mark.guarantee("job-files")
 async def test_retried_files_stay_data(node):
     jobs = await node.jobs("q")
     await add_as_guest(node, jobs, {"extra.py": ""})

@@ -81,7 +81,7 @@ class Orders:
     ("long_seconds", "outage_seconds", "restarts"),
     [
         pytest.param(2, 0, 1, id="short"),
-        pytest.param(20, 60, 3, id="long", marks=[pytest.mark.nightly, pytest.mark.timeout(1800)]),
+        pytest.param(20, 60, 3, id="long", marks=[pytest.mark.soak, pytest.mark.timeout(1800)]),
     ],
 )
 async def test_deployment_fails_no_work_and_pays_once(

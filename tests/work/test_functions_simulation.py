@@ -28,7 +28,7 @@ from wetware.work.node import worker as worker_module
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.worker import Worker
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 NODES = 3
 FUNCTIONS = 6

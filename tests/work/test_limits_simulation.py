@@ -27,7 +27,7 @@ from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.timer_runners import ScheduleRunner
 from wetware.work.node.worker import Worker
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 NODES = 3
 JOBS = 30

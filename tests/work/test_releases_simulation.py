@@ -14,6 +14,8 @@ from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.scaling import Scaling
 from wetware.work.services import Service
 
+pytestmark = pytest.mark.search
+
 
 @pytest.fixture
 def programs_after(monkeypatch):

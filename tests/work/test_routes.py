@@ -57,6 +57,7 @@ async def routes(provider, request=POLL):
     }
 
 
+@pytest.mark.guarantee("routes")
 async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, app, monkeypatch):
     monkeypatch.setattr("wetware.work.node.replica_runner.BALANCING_DELAY_SECONDS", 0.01)
     grant = 'grant = ["tenant", "serve"]'
@@ -109,6 +110,7 @@ async def test_tenant_can_neither_claim_a_route_nor_forge_an_address(tmp_path, a
             await asyncio.sleep(0.01)
 
 
+@pytest.mark.guarantee("routes")
 @pytest.mark.slow
 async def test_other_account_cannot_take_an_address_while_its_route_may_be_in_use(tmp_path, app, monkeypatch):
     grant = 'grant = ["tenant", "serve"]'
@@ -140,6 +142,7 @@ async def test_other_account_cannot_take_an_address_while_its_route_may_be_in_us
         await bob.node.spawn(app, serve=address)
 
 
+@pytest.mark.guarantee("routes")
 async def test_routes_need_the_token_and_a_store(monkeypatch):
     discovery = "wetware.admin.traefik.STORE_DISCOVERY_SECONDS"
     monkeypatch.setattr(discovery, float("inf"))
@@ -151,6 +154,7 @@ async def test_routes_need_the_token_and_a_store(monkeypatch):
     assert await routes(provider) == {}
 
 
+@pytest.mark.guarantee("routes")
 def test_any_service_name_becomes_one_label_of_its_own():
     names = [
         "web",
@@ -261,6 +265,7 @@ async def test_rolling_updates_behind_traefik_lose_no_request(tmp_path, app):
         tasks.create_task(update_under_load("single", max_surge=1))
 
 
+@pytest.mark.guarantee("routes")
 @pytest.mark.slow
 @pytest.mark.skipif(shutil.which("traefik") is None, reason="needs traefik")
 async def test_router_without_the_middleware_drops_an_outdated_address_without_a_poll(

@@ -1,5 +1,7 @@
 """The scheduler's choice of tasks."""
 
+import pytest
+
 from wetware.work.core.records import JOB_PREFIX, Job, RecordKey
 from wetware.work.core.schedule import QueueLimits, TaskScheduler
 
@@ -54,6 +56,7 @@ def test_accounts_and_queues_are_served_round_robin():
     assert keys(jobs.choose_tasks(0, 5, first)) == ["0", "a", "1", "b", "2"]
 
 
+@pytest.mark.search
 def test_jobs_are_chosen_at_random_only_if_other_nodes_compete_for_them():
     jobs = [job(str(number)) for number in range(10)]
     alone, with_rival, exclusive = schedule(*jobs), schedule(*jobs), schedule(*jobs, at_once=1)

@@ -104,6 +104,7 @@ async def test_readiness_setting_is_stored_only_if_set(tmp_path):
             assert (b"ready_after" in (await node.work.get(f"{name}/version/1")).value) == bool(value)
 
 
+@pytest.mark.guarantee("remote-children")
 async def test_report_of_a_guest_is_bounded_and_affects_only_its_own_tree(tmp_path):
     (program := tmp_path / "hostile.py").write_text(HOSTILE)
     (tmp_path / "tree.py").write_text(TREE)

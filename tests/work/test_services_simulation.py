@@ -23,6 +23,8 @@ from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.worker import Worker
 from wetware.work.services import Service
 
+pytestmark = pytest.mark.search
+
 NODES, REPLICAS = 4, 5
 RECOVERY_SECONDS = 10.0
 """The maximum seconds from the loss of a node until all replicas run again."""

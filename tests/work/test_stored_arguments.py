@@ -38,6 +38,7 @@ DOCUMENTED = {
 }
 
 
+@pytest.mark.guarantee("stored-arguments")
 @pytest.mark.parametrize("kind", DOCUMENTED)
 async def test_node_accepts_exactly_the_documented_arguments(kind):
     assert read_stored_spec(DOCUMENTED[kind], kind) == DOCUMENTED[kind]
@@ -57,6 +58,7 @@ def test_service_cannot_have_a_node_wide_executor():
         read_stored_spec({"executor": "all"}, ServiceSpec)
 
 
+@pytest.mark.guarantee("stored-arguments")
 @pytest.mark.parametrize("kind", DOCUMENTED)
 def test_stored_argument_of_the_wrong_type_is_rejected(kind):
     for name in DOCUMENTED[kind].keys() - {"network"}:

@@ -24,6 +24,8 @@ from wetware.work.node import clock_watch, timer_runners, worker
 from wetware.work.node.timer_runners import ScheduleRunner
 from wetware.work.node.worker import Worker
 
+pytestmark = pytest.mark.search
+
 NODES = 3
 START = 1_800_000_000.0
 PERIODS = {"every": 20, "cron": 60}

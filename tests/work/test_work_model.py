@@ -45,6 +45,8 @@ from wetware.work.node.secret_store import SecretStore
 from wetware.work.secrets import Secrets
 from wetware.work.services import Service, services
 
+pytestmark = pytest.mark.search
+
 SOURCE = "async def echo(argument): return await expect()"
 SETTLE_SECONDS = 20
 
@@ -368,7 +370,7 @@ class Work(RuleBasedStateMachine):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("examples", [5, pytest.param(300, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("examples", [5, pytest.param(300, marks=pytest.mark.soak)])
 def test_random_api_calls_behave_like_the_reference_model_and_block_no_other_work(examples):
     fixed = examples <= 10  # only the long run explores new examples
     options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)

@@ -113,6 +113,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.guarantee("granted-stores")
 async def test_service_uses_its_store_through_both_interfaces_but_cannot_administer_it(node, tmp_path):
     (program := tmp_path / "program.py").write_text(BOTH_INTERFACES)
     service = await node.service("writer")

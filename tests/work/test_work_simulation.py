@@ -24,7 +24,7 @@ from wetware.work.node import job_runner, worker
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.worker import Worker
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.search]
 
 NODES = 4
 JOBS = 60
