@@ -18,7 +18,6 @@ from versions import (
 )
 
 from wetware.cluster.keys.key_file import load_or_create_key
-from wetware.wasm.binary.cid import Cid
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -50,7 +49,7 @@ async def test_bucket_of_an_earlier_version_opens_whole(version, tmp_path, monke
                         await client.blobs.fetch(cid)
                         assert await client.blobs.read(cid) == content
                 content = bytes([turn]) * 100_000
-                cid = Cid.parse((await asyncio.to_thread(run_source, env, PUT, node.address, turn)).strip())
+                cid = (await asyncio.to_thread(run_source, env, PUT, node.address, turn)).strip()
                 assert content in s3.objects.values()
                 written[cid] = content
             shutil.rmtree(tmp_path / "node" / "blobs")  # only the bucket has the content now
