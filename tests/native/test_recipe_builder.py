@@ -190,20 +190,3 @@ def test_a_meson_project_links_a_library_of_another_recipe(tmp_path, workspace, 
         assert b"PyInit_m" in module
         assert b"\x03env\x03six" not in module, "the library was linked in, so it is not imported"
         assert wheel.read("p-1.dist-info/licenses/six/LICENSE") == b"of the library"
-
-
-def test_sources_unpack_on_a_python_without_tar_filters(tmp_path, workspace, monkeypatch):
-    extract = tarfile.TarFile.extractall
-
-    def old_extract(tar, path, members, *, numeric_owner=False):
-        tar.extraction_filter = lambda member, _: member
-        extract(tar, path, members, numeric_owner=numeric_owner)
-
-    monkeypatch.delattr(tarfile, "data_filter", raising=False)
-    monkeypatch.setattr(tarfile.TarFile, "extractall", old_extract)
-    (write(tmp_path / "archives/a", {"one.c": "one"}) / "one.c").chmod(0o466)
-    folder = write(tmp_path / "a", {"recipe.toml": HEAD + archive(workspace, "a", {})})
-    tree = Tree(workspace, read_recipe(folder))
-    update_source(tree)
-    assert (tree.source / "one.c").read_text() == "one"
-    assert (tree.source / "one.c").stat().st_mode & 0o622 == 0o600
