@@ -91,15 +91,16 @@ class PausableQueue(QueueRecords):
             if config.paused == paused:
                 return False
             # Resuming shrinks the record under the same key, so it works however full the store is.
-            if await self._replace_config(before, replace(config, paused=paused)):
+            if await self._replace_config(before, replace(config, paused=paused), PROGRAM_KEY):
                 return True
         raise LocalError(
             f"cannot {'pause' if paused else 'resume'} {self.name!r}, which is not a job queue with a "
             "program: check the name, or set a program with `use`"
         )
 
-    async def _replace_config(self, before: Mapping[str, Item], config: QueueConfig) -> bool:
+    async def _replace_config(self, before: Mapping[str, Item], config: QueueConfig, kind: str = "") -> bool:
         """Store the queue's program and settings. Return False if their records are no longer `before`."""
+        kind = kind or config.kind
         versions = {
             key: before[key].version if key in before else 0 for key in (QUEUE_CONFIG_KEY, PROGRAM_KEY)
         }
@@ -107,8 +108,8 @@ class PausableQueue(QueueRecords):
             partial(
                 Store.commit,
                 expect={SERVICE_KEY: 0, **versions},
-                put={PROGRAM_KEY: config.content()},
-                delete=[QUEUE_CONFIG_KEY],
+                put={kind: config.content()},
+                delete=[key for key in versions if key != kind],
                 blobs=[*filter(None, [config.blob]), *referenced_blobs(config.spec)],
             )
         )

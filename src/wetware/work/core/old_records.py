@@ -20,7 +20,15 @@ from wetware.base.versions import Version
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["Fields", "attempts", "definition_label", "function", "hashed_queue", "without_marks"]
+__all__ = [
+    "Fields",
+    "attempts",
+    "definition_label",
+    "function",
+    "hashed_queue",
+    "is_simple_queue",
+    "without_marks",
+]
 
 type Fields = dict[str, object]
 
@@ -30,6 +38,8 @@ _NO_LEASE: Final = -1
 _NESTED_PREFIX: Final = "a newer version of wetware "
 _OUTER_FIELDS: Final = ("holder", "due", "runtime", "unique", "waits", "approvals", "warnings", "closed")
 _INNER_FIELDS: Final = ("holder", "due", "runtime", "expires")
+_SIMPLE_QUEUE_FIELDS: Final = frozenset(("form", "source", "suffix", "spec", "tries"))
+_LATER_OPTIONS: Final = ("secrets", "secret_headers", "patience", "capabilities")
 _FORMAT_12: Final = Version(0, 3)
 _FORMAT_13: Final = Version(0, 4)
 _FORMAT_14: Final = Version(0, 5)
@@ -85,8 +95,17 @@ def definition_label(spec: Mapping[str, object], *, has_actor: bool, has_conditi
     return _FORMAT_12 if has_conditions or is_read_only or spec.get("isolation") == "auto" else None
 
 
+def is_simple_queue(fields: Fields, spec: Mapping[str, object]) -> bool:
+    """Return whether a `QueueConfig` has only the settings that formats 4 to 14 store under its first key."""
+    return (
+        fields.keys() <= _SIMPLE_QUEUE_FIELDS
+        and spec.keys().isdisjoint(_LATER_OPTIONS)
+        and definition_label(spec, has_actor=False, has_conditions=False) is None
+    )
+
+
 def hashed_queue(fields: Fields, spec: Mapping[str, object]) -> bytes:
-    """Return the bytes whose hash tells an application's queue after a pause has moved it from its old key.
+    """Return the bytes whose hash tells an application's queue after a pause has moved it from its first key.
 
     `grants` is the only mark that formats 6 to 14 can have under that key.
     """

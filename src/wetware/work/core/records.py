@@ -1,7 +1,7 @@
 """The records of durable work in the key-value store, and their keys.
 
-    work/ACCOUNT/NAME/program       the program and the settings of a queue
-    work/ACCOUNT/NAME/use           the same, as formats 4 to 14 store a simple queue; it takes precedence
+    work/ACCOUNT/NAME/use           the program and the settings of a simple queue (`QueueConfig.kind`)
+    work/ACCOUNT/NAME/program       the same, for any other queue
     work/ACCOUNT/NAME/turn          serializes the claims in a queue with a concurrency or rate limit
     work/ACCOUNT/NAME/turn/SHARD    the same for the limits of groups (`groups.py`)
     work/ACCOUNT/NAME/job/KEY       a job that has no result yet
@@ -296,6 +296,15 @@ class QueueConfig(Record):
     max_backoff: float | None = None
     blob: str = ""
     where: Sequence[str] = field(default_factory=list)
+
+    @property
+    def kind(self) -> str:
+        """The key, relative to its queue, under which this record is stored.
+
+        Every release must choose the same one, because an application knows its queue by that record.
+        """
+        is_simple = old_records.is_simple_queue(self.to_plain(), self.spec) and not has_actor_grant(self.spec)
+        return QUEUE_CONFIG_KEY if is_simple else PROGRAM_KEY
 
 
 @dataclass(frozen=True, slots=True)
