@@ -1,5 +1,6 @@
 """Any files that the limits allow can be saved, and a save stores only what has changed."""
 
+import json
 import os
 
 import pytest
@@ -85,6 +86,17 @@ async def test_newer_files_are_saved_with_an_earlier_memory_or_with_none(node):
         assert added_bytes(first, saved) < 10_000
         opened = await sessions.open(saved.cid)
         assert (opened.files, opened.files_are_newer, opened.has_memory) == (files, True, memory is first)
+
+
+async def test_small_save_has_nothing_of_a_deleted_file(node):
+    async with node.interpreter() as python:
+        await python.run("", files={"/tmp/data": os.urandom(200_000), "/tmp/token": b"hunter2"})
+        packs = [await node.blobs.read((await python.save()).cid, "packs/0")]
+        await python.run("import os; os.remove('/tmp/token')")
+        cid = (await python.save()).cid
+        count = len(json.loads(await node.blobs.read(cid, "session.json"))["packs"])
+        packs += [await node.blobs.read(cid, f"packs/{number}") for number in range(count)]
+    assert [b"hunter2" in pack for pack in packs] == [True] + [False] * count
 
 
 async def test_durable_function_saves_files_whose_paths_no_call_could_pass(node):

@@ -7,7 +7,8 @@ The session's description says which parts of each pack are live, so packs have 
 Invariants:
 
 1. A save writes at most one pack: the changed parts, and the live parts of the packs that it replaces.
-2. At most a third of the packs' bytes are dead (`wasteful_files`).
+2. At most a third of the packs' bytes are dead (`wasteful_files`). In a small session, none are, so
+   its save has nothing of a deleted file.
 3. Each size class has at most `_PACKS_PER_CLASS` packs. So there are few, and growth rewrites a byte rarely.
 4. Packs are untrusted. Reading them allocates in proportion to `PackList.memory_bytes`.
 """
@@ -37,6 +38,8 @@ __all__ = ["PackedFiles", "pack_files", "unpack_files"]
 _INDEX_ROW: Final = struct.Struct("<QII")
 _HEADER: Final = struct.Struct("<IQI")
 _PACKS_PER_CLASS: Final = 3
+_SMALL_SESSION_BYTES: Final = 320 << 10
+"""Covers 256 KiB of content, and the names and headers of a hundred files."""
 _MAX_NAME_BYTES: Final = 3 * 255  # a byte that is not valid UTF-8 takes three
 
 _Key = tuple[int, int]
@@ -125,7 +128,10 @@ def _packed_size(parts: dict[_Key, bytes]) -> int:
 def _packs_to_replace(live_bytes: dict[_Pack, int], size: int) -> set[_Pack]:
     """Return the packs whose live parts must join `size` bytes of new ones (invariants 2 and 3)."""
     replaced = wasteful_files({pack: pack.size for pack in live_bytes}, live_bytes)
-    replaced.update(pack for pack, count in live_bytes.items() if not count)
+    is_small = size + sum(live_bytes.values()) <= _SMALL_SESSION_BYTES
+    replaced.update(
+        pack for pack, count in live_bytes.items() if not count or (is_small and count < pack.size)
+    )
     while total := size + sum(live_bytes[pack] for pack in replaced):
         peers = {
             pack for pack in live_bytes.keys() - replaced if _size_class(pack.size) == _size_class(total)
