@@ -87,6 +87,25 @@ def test_title_above_the_header_is_named_as_the_cause(title, delimiter):
         read_items(content, "a.csv", None, None)
 
 
+@pytest.mark.parametrize(
+    ("content", "advice", "option", "first"),
+    [
+        (
+            b"id\tLast, First\n1\tA, B\n",
+            r"--delimiter tab for the columns \['id', 'Last, First'\]",
+            "tab",
+            "1",
+        ),
+        (b"id,tags (a;b)\n1,p;q\n", r"--delimiter ',' for the columns \['id', 'tags \(a;b\)'\]", ",", "1"),
+        (b"query\nselect 1;\nselect 2;\n", "only one column, pass --delimiter ','", ",", "select 1;"),
+    ],
+)
+def test_refusal_names_the_option_that_reads_the_table(content, advice, option, first):
+    with pytest.raises(LocalError, match=advice):
+        read_items(content, "a.csv", None, None)
+    assert next(iter(read_items(content, "a.csv", None, None, option))) == first
+
+
 def test_tsv_file_with_another_delimiter_is_refused():
     with pytest.raises(LocalError, match=r"has no tabs, .* --delimiter"):
         read_items(b"id,name\n7,Ada", "a.tsv", None, None)

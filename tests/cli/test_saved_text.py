@@ -83,9 +83,9 @@ async def published_lines(monkeypatch, *chunks):
 @pytest.mark.parametrize("name", sorted(SAVED.keys() - {"utf-16 without a mark"}))
 @pytest.mark.parametrize("size", [1, 3, 1000])
 async def test_stream_is_decoded_in_chunks(name, size, monkeypatch):
-    """Only a BOM can identify the encoding of a stream. Writers send it in one piece."""
+    """Only a BOM can identify the encoding of a stream."""
     content = SAVED[name]("rain\nsnö\nhail")
-    chunks = [content[:4], *(content[at : at + size] for at in range(4, len(content), size))]
+    chunks = [content[at : at + size] for at in range(0, len(content), size)]
     assert await published_lines(monkeypatch, *chunks) == [b"rain", "snö".encode(), b"hail"]
 
 
@@ -100,6 +100,15 @@ async def test_stream_without_a_bom_is_unchanged(line, monkeypatch):
 )
 def test_binary_content_is_not_converted(content):
     assert to_utf8(content) == content
+
+
+async def test_cut_off_last_character_of_a_stream_is_marked(monkeypatch):
+    assert await published_lines(monkeypatch, "ab".encode("utf-16")[:-1]) == ["a\ufffd".encode()]
+
+
+def test_webassembly_is_not_taken_for_utf_16():
+    with pytest.raises(NotTextError, match=r"a\.wasm is a WebAssembly program"):
+        decode_text(b"\0asm\1\0\0\0", "a.wasm", python=True)
 
 
 @saved

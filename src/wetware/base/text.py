@@ -4,7 +4,7 @@ Invariants:
 
 1. `json.detect_encoding` tells UTF-8, UTF-16 and UTF-32 apart, with or without a byte-order mark. The mark
    is stripped.
-2. Any other encoding is refused, with the line and the offending byte. Guessing would silently corrupt names.
+2. Any other encoding is refused, usually with the line and the byte. Guessing would silently corrupt names.
 3. All line endings are normalized to line feeds.
 4. In Python source, a comment in the first two lines may declare the encoding (PEP 263).
 5. If a word processor's curly quotes or special spaces make TOML invalid, the error points them out.
@@ -51,6 +51,8 @@ def decode_text(content: bytes, called: str, *, python: bool = False) -> str:
     Raises:
         NotTextError: the content is not text, or uses an undeclared encoding.
     """
+    if content.startswith(_WASM_MAGIC):
+        raise NotTextError(f"{called} is a WebAssembly program: give a text file here")
     encoding = json.detect_encoding(content)
     try:
         if python and encoding == "utf-8":

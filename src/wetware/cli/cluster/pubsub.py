@@ -24,6 +24,11 @@ if TYPE_CHECKING:
 
 __all__ = ["MessageCount", "publish", "subscribe"]
 
+_STARTS_OF_MARKS = {
+    mark[:size]
+    for mark in (codecs.BOM_UTF8, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)
+    for size in range(len(mark))
+}
 MAX_LINE_BYTES = 1 << 20
 """The maximum length of a line of stdin, which is the maximum message size."""
 
@@ -90,13 +95,16 @@ async def _stdin_chunks() -> AsyncIterator[bytes]:
     from wetware.cli.local_input import read_chunks
 
     chunks = aiter(read_chunks())
-    first = await anext(chunks, b"")
+    first = b""
+    while first in _STARTS_OF_MARKS and (chunk := await anext(chunks, b"")):
+        first += chunk
     encoding = json.detect_encoding(first)
     is_wide = encoding in {"utf-16", "utf-32"}
     decoder = codecs.getincrementaldecoder(encoding)("replace")
     yield decoder.decode(first).encode() if is_wide else first.removeprefix(codecs.BOM_UTF8)
     async for chunk in chunks:
         yield decoder.decode(chunk).encode() if is_wide else chunk
+    yield decoder.decode(b"", final=True).encode()
 
 
 @click.command(

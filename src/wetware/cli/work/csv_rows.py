@@ -75,18 +75,29 @@ def _find_delimiter(text: str, name: str) -> str:
         # The first of these rows would be the real header, unless it continues the table above it.
         if len(split) >= max(2, len(rows) / 2) and not any(each in split[0] for each in found):
             raise LocalError(
-                f"the rows of {name} have {called}, but its first line has none: {_TITLE_REMEDY}; "
-                "otherwise name the character between the fields with --delimiter"
+                f"the rows of {name} have {called}, but its first line has none: {_TITLE_REMEDY}; if "
+                f"{'the first line is the header' if found else 'it has only one column'}, pass "
+                + _option_for(found[0] if found else _unused_delimiter(rows))
             )
     if len(found) < 2:
         return found[0] if found else ","
     fitting = [each for each in found if all(0 < row.count(each) <= header.count(each) for row in rows)]
     if len(fitting) != 1 and rows:
+        choices = (f"{_option_for(each)} for the columns {header.split(each)!s:.100}" for each in found)
         raise LocalError(
-            f"the header of {name} has {' and '.join(_DELIMITER_NAMES[each] for each in found)}: name the "
-            "character between the fields, as in --delimiter ';'"
+            f"the header of {name} has {' and '.join(_DELIMITER_NAMES[each] for each in found)}: pass "
+            + ", or ".join(choices)
         )
     return fitting[0]
+
+
+def _option_for(delimiter: str) -> str:
+    return "--delimiter tab" if delimiter == "\t" else f"--delimiter '{delimiter}'"
+
+
+def _unused_delimiter(rows: list[str]) -> str:
+    """Return a delimiter that splits no row, if there is one."""
+    return next((each for each in _DELIMITER_NAMES if not any(each in row for row in rows)), "\t")
 
 
 def _blank_or_letter(quoted: re.Match[str]) -> str:
