@@ -100,3 +100,15 @@ def test_reruns_confirm_a_failure_and_are_recorded(tmp_path, script):
     commit_project(tmp_path, test_a=scripted(it=script, last="pass"))
     assert [run_pytest(tmp_path, "--resume").returncode for _ in range(2)] == [0, 0]
     assert tries(tmp_path, "it") == 3
+
+
+def test_one_pass_does_not_clear_a_confirmed_failure(tmp_path):
+    commit_project(tmp_path, test_a=scripted(it="fail fail fail"))
+    assert run_pytest(tmp_path, "--resume").returncode == 1
+    again = resume(tmp_path)
+    assert (again.returncode, "has failed more often than passed" in again.stdout) == (1, True)
+
+
+def test_crashed_worker_fails_every_later_run_on_its_commit(tmp_path):
+    commit_project(tmp_path, test_a=scripted(it="crash"))
+    assert [resume(tmp_path, *PARALLEL).returncode for _ in range(2)] == [1, 1]

@@ -24,8 +24,8 @@ jobs:
         run: |
           import json, os, runpy
           make = runpy.run_path("make.py")
-          # The job `packages` runs these three.
-          names = sorted(make["slow_suites"](make["ROOT"] / "tests").keys() - {"native", "posix", "sandbox"})
+          elsewhere = {"cpython", "native", "posix", "sandbox"}  # in `upstream`, and in the job `packages`
+          names = sorted(make["slow_suites"](make["ROOT"] / "tests").keys() - elsewhere)
           with open(os.environ["GITHUB_OUTPUT"], "a") as output:
               print("all=" + json.dumps([*(f"slow {name}" for name in names), "soak", "upstream"]), file=output)
 

@@ -2,8 +2,8 @@
 
 1. A result is recorded only while the working tree equals the commit, and is reused only for that commit,
    with the same Python and the same settings.
-2. A case is left out only if its latest result is a pass. A skip is not a pass, and a leak voids the earlier
-   passes of its file.
+2. A case is left out only if its latest result is a pass, and it has not failed more often than passed. A
+   skip is not a pass, and a leak voids the earlier passes of its file.
 3. Resuming is not a way to rerun a final failure (`failure_kinds.py`): it fails every later run too.
 """
 
@@ -12,7 +12,7 @@ import json
 import os
 import platform
 import subprocess
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Generator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -100,6 +100,13 @@ def _outcome(reports: list[pytest.TestReport]) -> str:
     return "passed" if has_run and all(report.passed for report in reports) else "skipped"
 
 
+def _mostly_failed_cases(results: list[Result]) -> set[str]:
+    passes = Counter(result.case for result in results if result.outcome == "passed")
+    return set(
+        Counter(result.case for result in results if result.outcome == FailureKind.ORDINARY.name) - passes
+    )
+
+
 def _passed_cases(results: list[Result]) -> set[str]:
     passed: set[str] = set()
     for result in results:
@@ -109,7 +116,7 @@ def _passed_cases(results: list[Result]) -> set[str]:
             passed = {case for case in passed if not case.startswith(f"{result.file}::")}
         else:
             passed.discard(result.case)
-    return passed
+    return passed - _mostly_failed_cases(results)
 
 
 class Selection:
@@ -161,6 +168,8 @@ class Recorder:
         reports.append(report)
         if report.when == "teardown":
             del self._reports[report.nodeid]
+            if not report.failed and any(each.failed for each in reports):
+                return  # it has been recorded
         elif not report.failed:  # a failure is recorded at once, in case the run ends during the teardown
             return
         self._has_changed = self._has_changed or _working_tree(self._config.rootpath) != (self._commit, [])
@@ -177,11 +186,12 @@ class Recorder:
         if session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and self._selection.left_out:
             session.exitstatus = pytest.ExitCode.OK
         results = self._read()
-        final = {FailureKind.GUARANTEE.name, FailureKind.VIOLATION.name}
+        final = {kind.name for kind in FailureKind if kind.is_final}
         problems = [
             f"FAILED on this commit, which resuming cannot undo; commit a fix: {case}"
             for case in dict.fromkeys(result.case for result in results if result.outcome in final)
         ]
+        problems += [f"has failed more often than passed: {case}" for case in _mostly_failed_cases(results)]
         if self._has_changed:
             problems.append("the working tree has changed, so later results are not recorded; run again")
         if problems and session.exitstatus == pytest.ExitCode.OK:
