@@ -1,11 +1,22 @@
 """Modules that earlier versions have generated keep working, because a stored program can contain them."""
 
-import importlib
+import asyncio
+import importlib.util
+import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import pytest
-from versions import LATEST_FIRST, ROOT, VersionMissing, checkout
+from versions import (
+    LATEST_FIRST,
+    PREVIOUS_RELEASE,
+    ROOT,
+    VersionMissing,
+    checkout,
+    checkout_or_skip,
+    environment,
+)
 
 from wetware.capnp import Vat, drained, frame, from_dict, from_json, to_dict, to_json
 
@@ -107,3 +118,22 @@ async def test_clients_and_servers_from_old_and_new_generated_modules_can_call_e
             await counter.write(data=b"ab")
         await drained(counter)
         assert ((await counter.done()).bytes, (await counter.next()).n) == (6, 7)
+
+
+async def test_module_of_the_previous_release_keeps_its_second_names(tmp_path):
+    schema = tmp_path / "mail.capnp"
+    schema.write_text("@0xd0a7b3c1e5f29487; interface Box { read @0 (message :Text) -> (message :Text); }")
+    env = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+    command = sys.executable, "-m", "wetware.capnp.generate", schema
+    await asyncio.to_thread(subprocess.run, command, env=env, check=True)
+    spec = importlib.util.spec_from_file_location("mail_capnp", tmp_path / "mail_capnp.py")
+    with mock.patch.dict(sys.modules, mail_capnp=(mail := importlib.util.module_from_spec(spec))):
+        spec.loader.exec_module(mail)
+
+        class Box(mail.Box.Server):
+            async def read_(self, *, message_, context):
+                return {"message_": message_.upper()}
+
+        async with Vat(Box()) as there, Vat() as here:
+            reply = await here.connect_memory(there)[0].bootstrap(mail.Box).read_(message_="hi")
+            assert (reply.message_, to_dict(reply)) == ("HI", {"message": "HI"})

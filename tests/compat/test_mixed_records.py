@@ -76,7 +76,11 @@ async def test_old_node_finishes_a_function_that_a_current_node_has_suspended(en
         )
     async with old_node_alone(envs, tmp_path) as client:
         [listed] = json.loads(ww(envs[0], "function", "ls", "--json"))["functions"]
-        assert (listed["name"], listed["state"], [*listed["asks"]]) == ("f", "waiting", [*written.asks])
+        assert (listed["name"], listed["state"], listed["asks"]) == (
+            "f",
+            "waiting",
+            json.loads(json.dumps(written.asks)),
+        )
         ww(envs[0], "function", "answer", "f/1", "7")
         result = await client.functions.wait("f")
         assert (result.value, result.stdout) == (["tea", 7], "ordered\n"), result

@@ -86,3 +86,9 @@ async def test_stored_source_does_not_reveal_whether_the_node_has_a_file(tmp_pat
             await ada.node.work.put(f"{name}/use", QueueConfig(f"{tmp_path}/{name}.py").content())
             await (jobs := await ada.client.jobs(name)).add(["a"])
             assert ["SyntaxError" in done.stderr async for done in jobs.results()] == [True]
+
+
+def test_empty_value_turns_a_flag_off_but_a_list_of_hosts_does_not_grant_all():
+    assert not stored_spec({"network": []}, JobSpec, "use")["network"]
+    with pytest.raises(LocalError, match="invalid network"):
+        stored_spec({"network": ["site.test"]}, JobSpec, "use")

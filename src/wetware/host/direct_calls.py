@@ -364,9 +364,8 @@ class DirectCalls:
         if is_behind and (self.spare_bytes is None or len(reply) > self.spare_bytes()):
             reply = _encode_failure(OverloadedError(unread_replies_message(self._unread_bytes)))
         if call.number < FIRST_CALL_WITH_DETAILS and reply[0] == "f":
-            reply = reply.partition("\0")[
-                0
-            ]  # an interpreter of format 6 would show the details in the message
+            # An interpreter of format 6 would show the details in the message.
+            reply = reply.partition("\0")[0]
         with self._lock:
             if call.is_cancelled:
                 if self._calls.get(call.number) is call and call not in self._cancelled:

@@ -4,7 +4,7 @@
     kept/directory/ACCOUNT/CID    refers to a blob that an account can read only as its holder
 
 A reference from the template's own key would publish a private blob, and would not let a tenant read the
-replicas. Under `kept/`, older nodes too keep a blob private to the key's account (`kv/blob_owners.py`).
+replicas. Under `kept/`, a blob stays private to the key's account (`kv/blob_owners.py`).
 """
 
 from __future__ import annotations

@@ -76,7 +76,7 @@ class TokenSession:
             "has_network": self.has_network,
             "is_repeatable": self.is_repeatable,
             "run": self.run,
-            "queued_run": self.run,  # a node without `max_wait` refuses this name before it runs anything
+            "queued_run": self.run,  # the name under which gateways pass `max_wait`
         }
 
     async def templates(self) -> list[str]:

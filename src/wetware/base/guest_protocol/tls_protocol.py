@@ -19,7 +19,7 @@ from struct import Struct
 from typing import Final
 
 ANNOUNCEMENT_SUFFIX: Final = ".tls.invalid"
-CONFIRMS_TLS: Final = "node" + ANNOUNCEMENT_SUFFIX
+CONFIRMS_TLS: Final = "node" + ANNOUNCEMENT_SUFFIX  # interpreters of formats 13 and 14 look it up
 RELAYS_TLS: Final = "tcp" + ANNOUNCEMENT_SUFFIX
 YES_ADDRESS: Final = "198.18.0.0"
 """What `CONFIRMS_TLS` resolves to, and `RELAYS_TLS` if there is also a TCP grant."""

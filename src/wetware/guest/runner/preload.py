@@ -9,7 +9,7 @@ Invariants:
 3. The host learns which environment variables the modules have used, and whether they have read `sys.argv`
    (`wasm/python/import_inputs.py`).
 4. It also learns which files and modules they have missed. If such a file arrives all the same, with a later
-   snippet or from an older client, the process prints a warning.
+   snippet, the process prints a warning.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ class SavingServer(Server):
 
 
 async def wait_for_saving_nodes(peers: ClusterPeers | None) -> None:
-    """Wait until no other node saves for its stop. Unreachable nodes and earlier versions do not count."""
+    """Wait until no other node saves for its stop. Unreachable nodes do not count."""
     if peers is None:
         return
 

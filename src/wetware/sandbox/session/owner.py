@@ -185,7 +185,7 @@ class SessionOwner:
         start = self._start()
         try:
             current = await running.keep_files(None if self._is_pause(start) else start)
-        except WetwareError:  # it has ended, its node is too old, or this client may not save sessions
+        except WetwareError:  # it has ended, or this client may not save sessions
             if running.steps.ended is not None:  # it has run no code, so the next one can have the same start
                 return
             if start is not None and not start.has_memory:

@@ -13,7 +13,7 @@ Invariants:
 3. Only nodes can read these records, and no call returns a value.
 4. A secret's revision is that of the store when it got its value. It is never too low, whichever version of
    wetware has written the record. It is ordered, not random, so that a replica's fencing token shows
-   whether it has the value, even if an older node has started that replica.
+   whether it has the value.
 
 Tests: `tests/work/test_work_secrets.py`.
 """
@@ -222,7 +222,7 @@ class SecretStore:
         raise RemoteError(describe_missing(account, name))
 
     def _blobs_of(self, account: str) -> Blobs:
-        # `shared`, because nodes of earlier versions do not report who holds a blob
+        # `shared`, because a blob of an early format has no record of who holds it
         return Blobs(self._blobs.create_handle(None, BlobRights(Principal(account, shared=True))))
 
     async def _encrypt(self, account: str, name: str, content: bytes) -> Envelope:
