@@ -131,3 +131,13 @@ def test_function_has_the_same_code_version_in_both_releases(envs, options, tmp_
         ]
     assert len({each["code"] for each in shown}) == 1, shown
     assert [each["old_code"] for each in shown] == [False] * 4
+
+
+@pytest.mark.parametrize("granted", ["shop=cluster/shop", "state=store:app/"])
+def test_old_client_that_repeats_a_current_deployment_makes_no_new_version(envs, granted, tmp_path):
+    (program := tmp_path / "idle.py").write_text("import time; time.sleep(600)")
+    with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data"):
+        for env in reversed(envs):
+            ww(env, "service", "run", "idle", "--capability", granted, program)
+        [listed] = json.loads(ww(envs[1], "service", "ls", "--json"))["services"]
+    assert listed["version"] == 1

@@ -27,6 +27,7 @@ __all__ = [
     "function",
     "hashed_queue",
     "is_simple_queue",
+    "service_marks",
     "without_marks",
 ]
 
@@ -110,3 +111,12 @@ def hashed_queue(fields: Fields, spec: Mapping[str, object]) -> bytes:
     `grants` is the only mark that formats 6 to 14 can have under that key.
     """
     return plain_data.encode(fields | ({"grants": True} if "grants" in spec else {}), large_numbers=True)
+
+
+def service_marks(spec: Mapping[str, object]) -> Fields:
+    """Return the marks without which a client of 0.5.0 takes a service's version for a different one.
+
+    Repeating a deployment would then replace the replicas, and the version to which a rollback returns.
+    """
+    marks = {"named": not spec.keys().isdisjoint(_LATER_OPTIONS), "grants": "grants" in spec}
+    return {name: True for name, is_set in marks.items() if is_set}

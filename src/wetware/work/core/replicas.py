@@ -36,6 +36,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError
+from wetware.work.core import old_records
 from wetware.work.core.records import Record, Task
 
 if TYPE_CHECKING:
@@ -133,6 +134,10 @@ class Version(Record):
     ready_after: float = 0.0
     health_host: str = ""
     actor: Mapping[str, object] = field(default_factory=dict)
+
+    def to_plain(self) -> dict[str, object]:
+        """See `Record`."""
+        return Record.to_plain(self) | old_records.service_marks(self.spec)
 
 
 @dataclass(frozen=True, slots=True)
