@@ -9,11 +9,11 @@ from node_fleet import SLEEP
 from wetware import Cluster, Extension, Node, Policy, connect
 from wetware.admin.command_error import CommandError
 from wetware.cli.policy_file import PolicyFile
-from wetware.cluster.core.policy import LEASHABLE_GRANTS
+from wetware.cluster.core.policy import LEASHABLE_GRANTS, Grant
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
-from wetware.leashes.grants import INTERFACES
+from wetware.leashes.grants import INTERFACES, check
 
 ALLOW_ALL = '[login]\npolicy = "allow"\ngrant = "all"\n'
 MISSPELT = f"{ALLOW_ALL}[login.leash.store]\nmax_calls = {{ gett = 1 }}"
@@ -96,3 +96,9 @@ async def test_policy_file_is_still_watched_after_an_extension_rejects_it(tmp_pa
         corrected.replace(path)
         assert await log.get() == f"reloaded the policy {path}"
         watcher.cancel()
+
+
+def test_unknown_rule_in_a_policy_that_a_program_builds_is_refused():
+    policy = Policy("allow", Grant(everything=True, leashes={"http": {"most": 2}}))
+    with pytest.raises(LocalError, match="invalid leash for http: unknown rule 'most': use ask, dry_run"):
+        check(policy)
