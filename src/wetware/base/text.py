@@ -15,7 +15,6 @@ This module does no I/O. The tests are in `tests/cli/test_saved_text.py`.
 from __future__ import annotations
 
 import io
-import json
 import re
 from typing import Any, Final
 
@@ -53,7 +52,9 @@ def decode_text(content: bytes, called: str, *, python: bool = False) -> str:
     """
     if content.startswith(_WASM_MAGIC):
         raise NotTextError(f"{called} is a WebAssembly program: give a text file here")
-    encoding = json.detect_encoding(content)
+    from json import detect_encoding  # imported lazily: running a WebAssembly program does not need it
+
+    encoding = detect_encoding(content)
     try:
         if python and encoding == "utf-8":
             from importlib.util import decode_source
@@ -72,8 +73,11 @@ def decode_text(content: bytes, called: str, *, python: bool = False) -> str:
 
 def to_utf8(content: bytes) -> bytes:
     """Convert Unicode text to UTF-8 without a byte-order mark. Other content is returned unchanged."""
-    encoding = json.detect_encoding(content)
-    if encoding == "utf-8" or content.startswith(_WASM_MAGIC):
+    if content.startswith(_WASM_MAGIC):
+        return content
+    from json import detect_encoding  # imported lazily, as above
+
+    if (encoding := detect_encoding(content)) == "utf-8":
         return content
     try:
         return content.decode(encoding, "surrogateescape").encode(errors="surrogateescape")
