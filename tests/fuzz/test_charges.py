@@ -161,7 +161,9 @@ CASES = {
         first="chunk = bytes(250_000)",
     ),
     "loopback buffers": python(
-        "held.append(pair := socket.socketpair()); pair[0].sendall(chunk)", first="chunk = bytes(250_000)"
+        "held[n][0].sendall(chunk)",
+        # The sockets come first: a write is refused at the limit, but a new handle would end the process.
+        first="chunk = bytes(250_000); held = [socket.socketpair() for _ in range(50)]",
     ),
     "short loopback writes": python(
         "n % 3000 or held.append(pair := socket.socketpair()); pair[0].send(b'ab')", times=60_000

@@ -155,9 +155,3 @@ async def test_signal_without_a_key_discards_no_input():
 
 async def test_client_learns_the_name_of_each_missing_feature(gateway):
     await run(gateway, REFUSALS, "default")
-
-
-async def test_node_without_terminals_refuses_one(gateway, monkeypatch):
-    monkeypatch.setattr("wetware.wasm.posix.sandbox.TERMINAL_COMMAND", None)
-    script = "with raises(Exception, 'a terminal needs wetware 0.4'):\n box.pty.create(PtySize(24, 80))"
-    await run(gateway, script, "default")

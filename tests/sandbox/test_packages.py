@@ -4,7 +4,6 @@ import errno
 import os
 import tempfile
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -13,7 +12,6 @@ from tiny_wheels import make_wheel
 
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox import packages
-from wetware.wasm.python import interpreter_files
 
 pytestmark = OTHER_MODE_NIGHTLY
 
@@ -58,15 +56,15 @@ async def test_bundle_is_cached_until_a_wheel_changes(wheels):
 async def test_full_cache_is_reported_with_its_folder_and_keeps_no_partial_file(wheels, monkeypatch):
     program = await packages.program_with_packages(["first", wheels])
     program.unlink()
-    before, create = set(program.parent.iterdir()), tempfile.NamedTemporaryFile
+    before, create = set(program.parent.iterdir()), tempfile.mkstemp
 
     def on_full_disk(**options):
         with Path("/dev/full").open("wb") as full:
-            os.dup2(full.fileno(), (file := create(**options)).fileno())
-        return file
+            os.dup2(full.fileno(), (made := create(**options))[0])
+        return made
 
     with monkeypatch.context() as patch:
-        patch.setattr(interpreter_files, "tempfile", SimpleNamespace(NamedTemporaryFile=on_full_disk))
+        patch.setattr(tempfile, "mkstemp", on_full_disk)
         with pytest.raises(WetwareError, match=rf"No space left.*WW_CACHE.*{program.parent}") as refused:
             await packages.program_with_packages(["first", wheels])
     assert (refused.value.errno, set(program.parent.iterdir())) == (errno.ENOSPC, before)

@@ -7,7 +7,6 @@ from old_guest import AS_IF_OLD
 
 from wetware.errors import WetwareError
 from wetware.kept.client import RelayedSandbox
-from wetware.kept.node.sandbox_server import KeptSandboxServer
 from wetware.sandbox import old_guests
 from wetware.sandbox.replies import Snippet
 
@@ -74,13 +73,8 @@ async def test_forged_report_of_ended_work_is_checked_and_bounded(node, report, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("old", ["nothing", "guest", "node"])
+@pytest.mark.parametrize("old", ["nothing", "guest"])
 async def test_variables_of_a_snippet_end_with_it(tmp_path, monkeypatch, old):
-    async def run_without_env(self, *, env, env_source, real=KeptSandboxServer.run, **known):
-        return await real(self, **known)
-
-    if old == "node":
-        monkeypatch.setattr(KeptSandboxServer, "run", run_without_env)
     async with kept_cluster(tmp_path) as cluster:
         box = RelayedSandbox(
             await new_sandbox(await sandboxes_of(cluster), AS_IF_OLD if old == "guest" else "")

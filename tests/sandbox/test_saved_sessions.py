@@ -367,7 +367,9 @@ async def test_damaged_or_forged_saved_session_does_not_harm_the_node(node, tmp_
     copy = await node.blobs.save(saved.cid, tmp_path / "copy")
     assert (await go_on(await node.blobs.put(copy))).value == 1
     description = (copy / "session.json").read_text()
-    (copy / "session.json").write_text(json.dumps(json.loads(description) | {"files": [["dev/a", 9, 0, 0]]}))
+    (copy / "session.json").write_text(
+        json.dumps(json.loads(description) | {"version": 2, "files": [["dev/a", 9, 0, 0]]})
+    )
     async with node.interpreter(start=await node.blobs.put(copy)) as python:
         result = await python.run("open('a', 'w')")
     assert "the files of the saved session cannot be restored: read-only" in str(result.reason)

@@ -74,10 +74,10 @@ def limits_if_absent(path):
         # The child counts against its parent's totals, and a session's process has no output limit.
         return CEILING | {name: None for name in LIMITS if name.startswith("total_") or name == "output"}
     found = dict(DEFAULTS) if path in WITHOUT_CEILING else CEILING | {"files": None}
-    if path in (*RUNS, "template", "function"):
+    if path in (*RUNS, "function"):
         found["output"] = 8 << 20
     if path == "template":
-        found["files"] = 64 << 20
+        found |= {"output": 32 << 20, "files": 64 << 20}
     return found | {"deadline": 30} if path in RUNS else found
 
 
