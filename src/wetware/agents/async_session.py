@@ -24,6 +24,7 @@ from wetware.agents.options import (
     run_spec_of,
     with_defaults,
 )
+from wetware.base.shield import shield
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.agent_limits import with_agent_defaults
@@ -221,7 +222,7 @@ class AsyncSession:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         try:
-            return await asyncio.shield(task)
+            return await shield(task)
         finally:
             task.cancel()
 

@@ -12,6 +12,7 @@ import math
 from typing import TYPE_CHECKING, Final, Literal, TypeVar, cast, overload
 
 from wetware.agents.frameworks import requires_extra
+from wetware.base.shield import shield
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit
@@ -102,7 +103,7 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
         cls, task_name: str, config: object, environments: dict[str, SandboxEnvironment], interrupted: bool
     ) -> None:
         for each in environments.values():
-            await asyncio.shield(each.as_type(cls).close())
+            await shield(each.as_type(cls).close())
 
     async def close(self) -> None:
         """End the sandbox."""

@@ -25,6 +25,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode
 from wetware.admin.health import ClusterHealth
 from wetware.admin.http_server import Request, Response
 from wetware.admin.nodes import parse_target
+from wetware.base.shield import shield
 from wetware.dashboard.cluster import PROCESS_ACTIONS, ClusterViews
 from wetware.dashboard.work import WORK_ACTIONS, NotFoundError, WorkItemRef, WorkViews
 from wetware.errors import LocalError, WetwareError
@@ -76,7 +77,7 @@ class _CachedQuery:
         now = time.monotonic()
         if self._task is None or (self._task.done() and now - self._started > QUERY_CACHE_SECONDS):
             self._task, self._started = asyncio.create_task(self._query()), now
-        return await asyncio.shield(self._task)  # one tab that closes must not cancel it for the others
+        return await shield(self._task)  # one tab that closes must not cancel it for the others
 
 
 class _ClusterViews:

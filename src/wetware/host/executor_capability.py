@@ -24,6 +24,7 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
+from wetware.base.shield import shield
 from wetware.base.steps import BRIEF_VALUES
 from wetware.capnp.client import hook_of
 from wetware.capnp.members import non_null_fields
@@ -267,7 +268,7 @@ class ExecutorFacade(Executor_Server):
 
         begun = self._guests.create_task(begin())
         try:
-            return await asyncio.shield(begun)
+            return await shield(begun)
         except asyncio.CancelledError:
             begun.add_done_callback(_release_abandoned_process)
             raise

@@ -18,6 +18,7 @@ import time
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.shield import shield
 from wetware.base.units import format_size
 from wetware.base.values.plain_steps import SMALL_BYTES
 from wetware.capnp.client import hook_of
@@ -148,7 +149,7 @@ class ExportServer(LocalExports):
             finally:
                 self._waiting.pop(answer, None)
         assert self._end is not None
-        raise DisconnectedError(await asyncio.shield(self._end))
+        raise DisconnectedError(await shield(self._end))
 
     def _send_waiting_calls(self) -> None:
         channel = self._channel  # a hostile worker may reply without reading

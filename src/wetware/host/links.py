@@ -30,6 +30,7 @@ import weakref
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
+from wetware.base.shield import shield
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, ClosedError, WetwareError
@@ -383,7 +384,7 @@ class _ExitMonitorServer(Witness_Server):
         process.executor.apply(Monitor(process.entry, self._answer))
 
     async def ended(self, *, context: Any) -> Any:
-        return {"reason": exit_reason_fields(await asyncio.shield(self._answer))}
+        return {"reason": exit_reason_fields(await shield(self._answer))}
 
     def released(self) -> None:
         """Cancel the monitor, because the other node has released this capability."""

@@ -22,6 +22,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.shield import shield
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.host.blob_peers import PeeringBlobs
@@ -98,7 +99,7 @@ class Fetcher:
             fetch.sources.append(source)
         fetch.waiting += 1
         try:
-            return await asyncio.shield(fetch.task)
+            return await shield(fetch.task)
         finally:
             fetch.waiting -= 1
             if not fetch.waiting:

@@ -15,6 +15,7 @@ import os
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, Protocol, cast, get_args
 
+from wetware.base.shield import shield
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.handle_charge import charge_for
 from wetware.host.run_clock import own_time
@@ -314,6 +315,6 @@ class _CommandFacade(Command_Server):
         self._started.signal(number)
 
     async def wait(self, *, context: object) -> wire.Command_WaitResults_Fields:
-        code = await asyncio.shield(self._exit)
+        code = await shield(self._exit)
         self._sandbox.check_running()
         return {"exit_code": code}

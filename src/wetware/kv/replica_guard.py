@@ -17,6 +17,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.shield import shield
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.history import IncarnationHistory, decode, diverged_members, encode, merge_histories
 from wetware.kv.replica_directory import new_incarnation_token
@@ -184,7 +185,7 @@ class ReplicaGuard:
     async def _exchange_histories_with_timeout(self, peer: str, member: int) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-                if await asyncio.shield(self._compare_ignoring_errors(peer, member)):
+                if await shield(self._compare_ignoring_errors(peer, member)):
                     self._synced_replicas.add((peer, member))
 
     async def _compare_ignoring_errors(self, peer: str, member: int) -> bool:

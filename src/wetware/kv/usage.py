@@ -21,6 +21,7 @@ import asyncio
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.shield import shield
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,
@@ -201,7 +202,7 @@ class Usage:
                 self._watch_usage_records(self._loaded), name="store usage of an account"
             )
         assert self._loaded is not None, "it is made with the task"
-        await asyncio.shield(self._loaded)
+        await shield(self._loaded)
 
     async def _watch_usage_records(self, loaded: asyncio.Future[int]) -> None:
         loop = asyncio.get_running_loop()

@@ -31,6 +31,7 @@ import logging
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
+from wetware.base.shield import shield
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.pool.core.supervision import (
     Backoff,
@@ -154,7 +155,7 @@ class Supervisor:
         """
         if self._task is None:
             raise LocalError("this supervisor is not running; use it inside `async with`")
-        await asyncio.shield(self._task)
+        await shield(self._task)
         if isinstance(self._outcome, GaveUp):
             raise GaveUpError(f"the supervisor gave up: {self._outcome.why}")
 

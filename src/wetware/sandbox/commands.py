@@ -21,6 +21,7 @@ from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, Unpack
 
 from wetware.base.keyword_arguments import check_names, to_seconds
+from wetware.base.shield import shield
 from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.client import release
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
@@ -131,7 +132,7 @@ class Command:
         while self._has_more or self._reading is not None:
             # The call outlives a cancelled reader, or the output that it has taken would be lost.
             reading = self._reading = self._reading or start_task(self._read())
-            output = await asyncio.shield(reading)
+            output = await shield(reading)
             if self._reading is reading:  # else another reader has taken it
                 self._reading = None
                 if any(output):
@@ -154,11 +155,11 @@ class Command:
 
     async def wait(self) -> int:
         """Return its exit code, or 128 plus a signal's number. Raises `ClosedError` if the session ends."""
-        return (await asyncio.shield(self._exit)).exit_code
+        return (await shield(self._exit)).exit_code
 
     async def _exit_reason(self) -> ExitReason:
         """Like `wait`, but return the limit for which its node has killed it, if there is one."""
-        reply = await asyncio.shield(self._exit)
+        reply = await shield(self._exit)
         return reason_of(reply.limit, "") if reply.limit.which == "limit" else Exited(reply.exit_code)
 
     def _discard_output(self) -> None:

@@ -8,6 +8,7 @@ from functools import cache
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
+from wetware.base.shield import shield
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process
@@ -95,7 +96,7 @@ class Connection:
         """Start a command. If this is cancelled, the command does not keep running."""
         starting = start_task(self.wait(self.sandbox.start(**request)))
         try:  # not cancelled, because the command could then start without a handle
-            return await asyncio.shield(starting)
+            return await shield(starting)
         except asyncio.CancelledError:
             start_task(_kill_once_started(starting))
             del starting  # or the traceback would keep the command's buffers on the node

@@ -14,6 +14,7 @@ import asyncio
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
+from wetware.base.shield import shield
 from wetware.base.steps import Steps, UnfinishedError, briefly, in_steps
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process
@@ -84,7 +85,7 @@ class SessionStreams:
                 return
             request = [request]
         self._sending = asyncio.ensure_future(self._write(request, self._sending))
-        await asyncio.shield(self._sending)
+        await shield(self._sending)
 
     def _send_nowait(self, request: bytes) -> bool:
         is_next = self._sending is None or self._sending.done()
@@ -139,7 +140,7 @@ class SessionStreams:
     async def decoded_reply(self) -> dict[str, Any] | None:
         """Like `reply_if_complete`, but wait until a large reply that has arrived is decoded."""
         while (reply := self.reply_if_complete()) is None and self._decoding is not None:
-            await asyncio.shield(self._decoding)
+            await shield(self._decoding)
             self._read_available()
         return reply
 

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.admin.command_error import CommandError
+from wetware.base.shield import shield
 from wetware.cli.app import json_option
 from wetware.cli.attach import drain, forward_stdin, kill, print_site_address, stream_output_until_exit
 from wetware.cli.cluster.node_selection import choose_nodes
@@ -361,7 +362,7 @@ async def _spawn(
 ) -> RemoteProcess:
     from wetware import Limits
 
-    label, node = _node_label(cluster, row), await asyncio.shield(prepared)
+    label, node = _node_label(cluster, row), await shield(prepared)
     try:
         process = await (node.spawn if job.detach else node.spawn_streamed_run)(
             program,

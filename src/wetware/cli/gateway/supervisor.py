@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.admin.command_error import CommandError
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.metrics import Metric
+from wetware.base.shield import shield
 from wetware.cli.gateway.control import Control
 from wetware.cli.gateway.process import STOP_SIGNALS
 from wetware.cli.render import note
@@ -166,7 +167,7 @@ class Supervisor:
                 slot.released.set()
                 if slot.control is not None:
                     slot.control.send("exit")
-            await _wait_for((asyncio.shield(slot.task) for slot in slots), DRAIN_TIMEOUT_SECONDS)
+            await _wait_for((shield(slot.task) for slot in slots), DRAIN_TIMEOUT_SECONDS)
             for slot in slots:  # or a process that hangs would keep the first from saving
                 slot.kill()
                 await slot.task

@@ -33,6 +33,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.backoff import ExponentialBackoff
+from wetware.base.shield import shield
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.values import with_renewed_limit
@@ -154,7 +155,7 @@ class Peers:
             return with_renewed_limit(found[1])
         try:
             async with asyncio.timeout(timeout):
-                return await asyncio.shield(self._start_dial(peer))
+                return await shield(self._start_dial(peer))
         except TimeoutError:
             where = ", ".join(map(str, self._membership.addresses(peer))) or "no known address"
             raise UnreachableError(f"could not reach {peer} within {timeout:g} s: tried {where}") from None

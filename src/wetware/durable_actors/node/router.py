@@ -21,6 +21,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
+from wetware.base.shield import shield
 from wetware.durable_actors.core.turn import Reply, Response, Status
 from wetware.durable_actors.core.turn_queue import MAX_DEPTH
 from wetware.durable_actors.wire import origin_fields, read_response, request_fields
@@ -118,7 +119,7 @@ class Router:
             # Or asyncio would log its error, if all callers have left.
             reaching.add_done_callback(lambda done: done.cancelled() or done.exception())
         async with self._slot(f"{account}@{peer}", 0, 1):
-            return await asyncio.shield(reaching)
+            return await shield(reaching)
 
     def _check_later(self) -> asyncio.TimerHandle:
         return asyncio.get_running_loop().call_later(_LEASE_POLL_SECONDS, self._check_leases)

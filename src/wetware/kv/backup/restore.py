@@ -16,6 +16,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.shield import shield
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.transfer import Transfer
@@ -142,7 +143,7 @@ class RestoreServer(Restore_Server):
             if self._catalog is not None:
                 await self._target.add(self._catalog.items())
             # Shielded: a client that disconnects now must not leave the store half replaced.
-            await asyncio.shield(self._target.commit(self._min_revision))
+            await shield(self._target.commit(self._min_revision))
             self.transfer.active = False
         for _ in range(MAX_POLLS_FOR_RESTORED_STORE):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):

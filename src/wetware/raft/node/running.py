@@ -24,6 +24,7 @@ import random
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base.eager_tasks import exempt_own_tasks
+from wetware.base.shield import shield
 from wetware.errors import LocalError, WetwareError
 from wetware.raft.core import ReadMode, Snapshot
 from wetware.raft.node.applier import Applier
@@ -165,7 +166,7 @@ class MemberRuntime:
             with contextlib.suppress(WetwareError):
                 await self._before_stop()
         self._stop.set()
-        await asyncio.shield(self._main)
+        await shield(self._main)
 
     async def _before_stop(self) -> None:
         """Hook that is called before a graceful stop."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
+from wetware.base.shield import shield
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LimitError, LocalError
 from wetware.sandbox.snapshots.saved import SessionLimits
@@ -169,7 +170,7 @@ class _SnapshotCapability(State_Server):
     async def wait_for_snapshot(self) -> SavedSession:
         """Wait for the snapshot, raising any error from capturing or finding it."""
         self._check()
-        return await asyncio.shield(self.task)
+        return await shield(self.task)
 
     async def program(self, limits: Limits) -> Program:
         """Return a program that resumes from this state. See `Sessions.program` for errors."""

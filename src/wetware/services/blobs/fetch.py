@@ -25,6 +25,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from wetware.base.shield import shield
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
@@ -197,7 +198,7 @@ class BlobFetcher:
             fetch.progress_callbacks.append(on_progress)
         fetch.waiting += 1
         try:
-            await asyncio.shield(fetch.task)
+            await shield(fetch.task)
         except asyncio.CancelledError:
             # If `close` cancelled the transfer, the caller must not appear to be cancelled itself.
             caller = asyncio.current_task()

@@ -19,6 +19,7 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.shield import shield
 from wetware.errors import BrokenError, InternalError, LimitError, LocalError, WetwareError
 from wetware.services.http.core.decompression import Gunzip
 from wetware.services.http.core.requests import (
@@ -118,7 +119,7 @@ class Exchange:
 
     async def wait_for_headers(self) -> ResponseHeaders:
         """Wait for the response's status and headers. Raises the request's error if it failed."""
-        waiting = asyncio.shield(self._head)
+        waiting = shield(self._head)
         try:
             return await waiting
         except asyncio.CancelledError:

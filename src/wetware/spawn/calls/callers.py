@@ -12,6 +12,7 @@ from types import coroutine
 from typing import TYPE_CHECKING, Any, Protocol
 
 from wetware.base.in_guest import IS_GUEST
+from wetware.base.shield import shield
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 
@@ -85,7 +86,7 @@ class ThreadCaller:
             partial(copy_context().run, function), source, lambda *end: running.set_result(end)
         )
         try:
-            result, error = await asyncio.shield(running)
+            result, error = await shield(running)
         except asyncio.CancelledError:
             kept = charge.pop_all()
             running.add_done_callback(lambda _: kept.close())

@@ -14,6 +14,7 @@ from functools import partial
 from typing import IO, TYPE_CHECKING, Final, NamedTuple, cast
 from weakref import WeakSet, WeakValueDictionary, finalize
 
+from wetware.base.shield import shield
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.compiling.shared_loads import SharedLoads
@@ -243,7 +244,7 @@ class WorkerCodeCache:
         else:
             with self._compilations.join(key, lambda: self._compile_and_cache(program)) as task:
                 try:
-                    made = await asyncio.shield(task)
+                    made = await shield(task)
                 finally:
                     del task  # its error refers to this frame
         # Also for cached code: a reloaded program is a new object, whose compiler would run in the node.

@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
+from wetware.base.shield import shield
 from wetware.base.system.host_paths import open_host_path
 from wetware.base.text import NotTextError, to_utf8
 from wetware.base.uninterrupted import uninterrupted
@@ -223,7 +224,7 @@ class Loader:
                     await asyncio.wait([task], timeout=PROGRESS_NOTICE_DELAY_SECONDS)
                     if not task.done():
                         on_slow()
-                return await asyncio.shield(task)
+                return await shield(task)
             finally:
                 del task  # its error refers to this frame
 

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
 
+from wetware.base.shield import shield
 from wetware.errors import LocalError
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.compiling.inspection import is_cheap_to_inspect
@@ -72,7 +73,7 @@ class CommandLoader:
             # It outlives this call, or commands with short timeouts would restart the compilation forever.
             task = asyncio.create_task(self._load_installed(source), context=contextvars.Context())
             self._installed_loads[source] = task
-        return await asyncio.shield(task)
+        return await shield(task)
 
     async def for_worker(self, source: bytes | Path) -> tuple[CommandRecipe, IO[bytes]]:
         """Like `load`, but return a recipe and a file of native code for the `NODE` configuration."""
@@ -103,7 +104,7 @@ class CommandLoader:
             compile_ = partial(self._compile_with_checks, cid, source)
             with self._loads.join(cid, lambda: turns.run(compile_, len(source))) as task:
                 try:
-                    program = await asyncio.shield(task)
+                    program = await shield(task)
                 finally:
                     del task  # its error refers to this frame
         cached[cid] = program
