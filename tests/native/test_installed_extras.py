@@ -26,7 +26,7 @@ TEXT = b"wetware " * 1000
 
 def require(package):
     if package not in data_package.wheels():
-        pytest.skip(f"{package} is not installed: python3 make.py data {EXTRAS[package]}")
+        pytest.skip(f"{package} is not installed: python3 make.py data {EXTRAS.get(package, 'data')}")
 
 
 def run(source, **options):
