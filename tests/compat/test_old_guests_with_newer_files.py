@@ -34,12 +34,19 @@ log.write(b'2'); nameless.seek(0)
 """
 
 
+def save_with(version, source, folder):
+    """Run a snippet in two sessions that an earlier version saves. Return the directory of its data."""
+    env = environment(checkout_or_skip(version), folder)
+    # Format 4 reads a file through a view that Python 3.14 frees late, so its next write may fail.
+    repair = "from wetware.wasm.wasi2 import file_tree; file_tree.memoryview = bytes" if version == 4 else ""
+    subprocess.run([sys.executable, "-c", repair + SAVE, source], env=env, check=True)
+    return env["WW_DATA"]
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("version", formats(first=4, last=7))
 async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monkeypatch):
-    env = environment(checkout_or_skip(version), tmp_path)
-    subprocess.run([sys.executable, "-c", SAVE, OPEN], env=env, check=True)  # noqa: ASYNC221 - nothing else runs
-    monkeypatch.setenv("WW_DATA", env["WW_DATA"])
+    monkeypatch.setenv("WW_DATA", save_with(version, OPEN, tmp_path))
     async with wetware.Node() as node:
         for name in ("used", "unused"):
             async with node.interpreter(keep=name) as python:
@@ -56,10 +63,7 @@ async def test_open_files_fail_on_use_unless_they_append(version, tmp_path, monk
 
 @pytest.mark.parametrize("version", formats(first=4))
 async def test_session_of_an_earlier_version_resumes_with_its_open_files(version, tmp_path, monkeypatch):
-    env = environment(checkout_or_skip(version), tmp_path)
-    source = OPEN + "\n".join(WRITES).format(1)
-    subprocess.run([sys.executable, "-c", SAVE, source], env=env, check=True)  # noqa: ASYNC221 - as above
-    monkeypatch.setenv("WW_DATA", env["WW_DATA"])
+    monkeypatch.setenv("WW_DATA", save_with(version, OPEN + "\n".join(WRITES).format(1), tmp_path))
     async with wetware.Node() as node:
         for name, isolation in ("used", "shared"), ("unused", "process"):
             async with node.interpreter(keep=name, isolation=isolation) as python:
