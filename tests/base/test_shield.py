@@ -5,7 +5,7 @@ import gc
 
 import pytest
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 
 
 @pytest.fixture

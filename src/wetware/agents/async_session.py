@@ -24,8 +24,7 @@ from wetware.agents.options import (
     run_spec_of,
     with_defaults,
 )
-from wetware.base.shield import shield
-from wetware.base.uninterrupted import uninterrupted
+from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import ClosedError, LocalError
 from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.core.lifecycle import State

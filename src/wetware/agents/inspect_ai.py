@@ -12,7 +12,7 @@ import math
 from typing import TYPE_CHECKING, Final, Literal, TypeVar, cast, overload
 
 from wetware.agents.frameworks import requires_extra
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit

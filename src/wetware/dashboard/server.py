@@ -25,7 +25,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode
 from wetware.admin.health import ClusterHealth
 from wetware.admin.http_server import Request, Response
 from wetware.admin.nodes import parse_target
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.dashboard.cluster import PROCESS_ACTIONS, ClusterViews
 from wetware.dashboard.work import WORK_ACTIONS, NotFoundError, WorkItemRef, WorkViews
 from wetware.errors import LocalError, WetwareError

@@ -24,8 +24,8 @@ import asyncio
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
-from wetware.base.shield import shield
 from wetware.base.steps import BRIEF_VALUES
+from wetware.base.uninterrupted import shield
 from wetware.capnp.client import hook_of
 from wetware.capnp.members import non_null_fields
 from wetware.capnp.rpc.exceptions import FailedError

@@ -18,7 +18,7 @@ import time
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.base.units import format_size
 from wetware.base.values.plain_steps import SMALL_BYTES
 from wetware.capnp.client import hook_of

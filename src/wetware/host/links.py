@@ -30,7 +30,7 @@ import weakref
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, ClosedError, WetwareError

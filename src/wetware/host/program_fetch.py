@@ -22,7 +22,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.host.blob_peers import PeeringBlobs

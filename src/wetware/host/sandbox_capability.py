@@ -15,7 +15,7 @@ import os
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, Protocol, cast, get_args
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.host.handle_charge import charge_for
 from wetware.host.run_clock import own_time

@@ -17,7 +17,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.history import IncarnationHistory, decode, diverged_members, encode, merge_histories
 from wetware.kv.replica_directory import new_incarnation_token

@@ -21,7 +21,7 @@ import asyncio
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.core.transaction import (
     MAX_TRANSACTION_BYTES,

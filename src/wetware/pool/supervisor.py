@@ -31,7 +31,7 @@ import logging
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.pool.core.supervision import (
     Backoff,

@@ -21,8 +21,7 @@ from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypedDict, Unpack
 
 from wetware.base.keyword_arguments import check_names, to_seconds
-from wetware.base.shield import shield
-from wetware.base.uninterrupted import uninterrupted
+from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.capnp.client import release
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.host.run_clock import elapsed_cap

@@ -8,7 +8,7 @@ from functools import cache
 from signal import SIGKILL
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar, cast
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.host.process import Process

@@ -14,8 +14,8 @@ import asyncio
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
-from wetware.base.shield import shield
 from wetware.base.steps import Steps, UnfinishedError, briefly, in_steps
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, ClosedError, RemoteError
 from wetware.host.process import Process
 from wetware.sandbox.replies import extracting_reply

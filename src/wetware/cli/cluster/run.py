@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.admin.command_error import CommandError
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.cli.app import json_option
 from wetware.cli.attach import drain, forward_stdin, kill, print_site_address, stream_output_until_exit
 from wetware.cli.cluster.node_selection import choose_nodes

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.admin.command_error import CommandError
 from wetware.base.backoff import ExponentialBackoff
 from wetware.base.metrics import Metric
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.cli.gateway.control import Control
 from wetware.cli.gateway.process import STOP_SIGNALS
 from wetware.cli.render import note

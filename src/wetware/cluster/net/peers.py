@@ -33,7 +33,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.backoff import ExponentialBackoff
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.values import with_renewed_limit

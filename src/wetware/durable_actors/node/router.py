@@ -21,7 +21,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.durable_actors.core.turn import Reply, Response, Status
 from wetware.durable_actors.core.turn_queue import MAX_DEPTH
 from wetware.durable_actors.wire import origin_fields, read_response, request_fields

@@ -16,7 +16,7 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk
 from wetware.kv.backup.transfer import Transfer

@@ -24,7 +24,7 @@ import random
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from wetware.base.eager_tasks import exempt_own_tasks
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import LocalError, WetwareError
 from wetware.raft.core import ReadMode, Snapshot
 from wetware.raft.node.applier import Applier

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.deadline import on_this_clock
 from wetware.base.limit_table import resolve
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LimitError, LocalError
 from wetware.sandbox.snapshots.saved import SessionLimits

@@ -25,8 +25,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.base.shield import shield
-from wetware.base.uninterrupted import uninterrupted
+from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.services.blobs.core.access import NODE_PRINCIPAL, BlobReadAccess, Hold, Principal
 from wetware.services.blobs.core.blob_cid import BlobCid

@@ -19,7 +19,7 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, InternalError, LimitError, LocalError, WetwareError
 from wetware.services.http.core.decompression import Gunzip
 from wetware.services.http.core.requests import (

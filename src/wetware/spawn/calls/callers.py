@@ -12,7 +12,7 @@ from types import coroutine
 from typing import TYPE_CHECKING, Any, Protocol
 
 from wetware.base.in_guest import IS_GUEST
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 

@@ -14,8 +14,7 @@ from functools import partial
 from typing import IO, TYPE_CHECKING, Final, NamedTuple, cast
 from weakref import WeakSet, WeakValueDictionary, finalize
 
-from wetware.base.shield import shield
-from wetware.base.uninterrupted import uninterrupted
+from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.compiling.shared_loads import SharedLoads
 from wetware.wasm.compiling.turns import from_elsewhere

@@ -26,10 +26,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar, cast
 from weakref import WeakValueDictionary
 
-from wetware.base.shield import shield
 from wetware.base.system.host_paths import open_host_path
 from wetware.base.text import NotTextError, to_utf8
-from wetware.base.uninterrupted import uninterrupted
+from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.binary.module import (

@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
 
-from wetware.base.shield import shield
+from wetware.base.uninterrupted import shield
 from wetware.errors import LocalError
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.compiling.inspection import is_cheap_to_inspect
