@@ -180,9 +180,11 @@ async def test_each_command_pays_for_the_static_data_of_installed_modules(node):
     count = """
 import subprocess, sys
 children = []
+# A child may reach the shared limit too, and says so before or after the count is printed.
+pipes = {"stdin": subprocess.PIPE, "stderr": subprocess.DEVNULL}
 try:
     while True:
-        children.append(subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE))
+        children.append(subprocess.Popen([sys.executable, "-c", "input()"], **pipes))
 except OSError:
     print(len(children))
 """
