@@ -16,7 +16,7 @@ from wetware.sandbox.run import files_as_bytes
 from wetware.schema.store_capnp import Store
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
-from wetware.work.node.worker import Worker
+from wetware.work.node.claimer import Claimer
 
 WORDS = [str(number) for number in range(4000)]
 
@@ -122,19 +122,19 @@ async def test_session_with_many_capabilities_is_built_in_steps(tmp_path, taken)
     assert len(taken) >= 7
 
 
-async def test_worker_pauses_between_large_transactions_but_not_within_one():
+async def test_claimer_pauses_between_large_transactions_but_not_within_one():
     events = [Event("key", bytes(100_000), version) for version in (1, 1, 2, 3)]
     store = MagicMock(revision=AsyncMock(), changes=AsyncMock(side_effect=[(events, 3), EOFError]))
     store.with_space.return_value = store
-    worker, seen = Worker(store, "node", [], lease=MagicMock()), []
+    claimer, seen = Claimer(store, "node", [], lease=MagicMock()), []
 
     def dispatch(_key, _value, version):
         seen.append(version)
         asyncio.get_running_loop().call_soon(seen.append, "other")
 
-    worker._dispatch_change = dispatch
+    claimer._dispatch_change = dispatch
     with pytest.raises(EOFError):
-        await worker._watch_records()
+        await claimer._watch_records()
     assert seen == [1, 1, "other", "other", 2, "other", 3]
 
 

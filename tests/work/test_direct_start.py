@@ -21,7 +21,7 @@ RUN = {"stdin": b"", "stdout": "pipe", "stderr": "pipe"}
 
 
 @pytest.fixture(autouse=True)
-def _prompt_worker(monkeypatch):
+def _prompt_claimer(monkeypatch):
     monkeypatch.setattr("wetware.work.extension.STORE_POLL_INTERVAL_SECONDS", 0.02)
 
 

@@ -103,8 +103,8 @@ async def test_embedded_node_finds_its_work_after_a_restart(tmp_path, caplog):
 
 @pytest.mark.parametrize(("grace", "seconds", "reason"), [(PATIENCE, 1, Exited(0)), (0, 999, Shutdown())])
 async def test_embedded_node_gives_its_jobs_a_grace(tmp_path, where, monkeypatch, grace, seconds, reason):
-    monkeypatch.setattr("wetware.work.node.worker.GRACE_SECONDS", grace)
-    monkeypatch.setattr("wetware.work.node.worker.LAST_WRITES_SECONDS", PATIENCE)
+    monkeypatch.setattr("wetware.work.node.claimer.GRACE_SECONDS", grace)
+    monkeypatch.setattr("wetware.work.node.claimer.LAST_WRITES_SECONDS", PATIENCE)
     started = asyncio.Event()
     async with wetware.Node(data=tmp_path / "data") as node, wetware.Cluster(node, **where):
         await node.cap_store.set("cluster/start", started.set)

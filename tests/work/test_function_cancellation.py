@@ -57,7 +57,7 @@ async def rig(tmp_path):
 
 @pytest.mark.slow
 async def test_function_that_is_cancelled_after_a_restart_undoes_its_first_turn(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.work.node.worker.LAST_WRITES_SECONDS", WAIT_SECONDS)
+    monkeypatch.setattr("wetware.work.node.claimer.LAST_WRITES_SECONDS", WAIT_SECONDS)
     async with function_node(tmp_path) as rig:
         app = rig.app
         await rig.start(trip())
@@ -141,7 +141,7 @@ async def test_history_says_that_the_cleanup_was_cut_off(rig, monkeypatch):
 
 def test_waiting_for_calls_extends_the_cleanup_by_at_most_ten_minutes():
     async def deadlines():
-        runner = SimpleNamespace(worker=SimpleNamespace(is_draining=False))
+        runner = SimpleNamespace(claimer=SimpleNamespace(is_draining=False))
         place = SimpleNamespace(queue="", key="f", sibling=str)
         journal = CallJournal(runner, place, Function(), 1, lambda _warning: asyncio.sleep(0))
         cancellation = Cancellation(journal, interrupted_seconds=0, grace_seconds=10)

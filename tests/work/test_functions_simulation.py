@@ -24,9 +24,9 @@ from wetware.work.core.functions import RESULT_PREFIX, RESULT_RETENTION_SECONDS
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
 from wetware.work.node import call_journal, function_runner, function_step, function_step_records
-from wetware.work.node import worker as worker_module
+from wetware.work.node import claimer as claimer_module
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.function_runner import FunctionRunner
-from wetware.work.node.worker import Worker
 
 pytestmark = [pytest.mark.slow, pytest.mark.search]
 
@@ -174,7 +174,7 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     cluster = Cluster(chance)
     cluster.now = lambda: 1e9 + loop.time()
     clock = SimpleNamespace(time=cluster.now)
-    for module in (function_step, function_step_records, function_runner, worker_module, call_journal):
+    for module in (function_step, function_step_records, function_runner, claimer_module, call_journal):
         monkeypatch.setattr(module, "time", clock)
     monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_STEP", 1000)
 
@@ -196,16 +196,16 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     sessions = SimpleNamespace(release=release)
 
     def node(number):
-        def runner(worker):
+        def runner(claimer):
             return FunctionRunner(
-                worker, lambda _account: SimpleNamespace(must_reuse_workers=False), sessions, room=4
+                claimer, lambda _account: SimpleNamespace(must_reuse_workers=False), sessions, room=4
             )
 
-        worker = Worker(InternalRecords(service), f"node {number}", [runner])
-        worker._random = chance
+        claimer = Claimer(InternalRecords(service), f"node {number}", [runner])
+        claimer._random = chance
         context = contextvars.copy_context()
         context.run(CURRENT_NODE.set, number)
-        return asyncio.create_task(worker.run(), context=context)
+        return asyncio.create_task(claimer.run(), context=context)
 
     nodes = [node(number) for number in range(NODES)]
     crashed = []

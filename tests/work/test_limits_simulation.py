@@ -22,10 +22,10 @@ from wetware.work.core import groups
 from wetware.work.core.records import AttemptHistory, Job, QueueConfig
 from wetware.work.core.timetable import Timetable
 from wetware.work.jobs import Jobs
-from wetware.work.node import job_runner, task_runner, timer_runners, worker
+from wetware.work.node import claimer, job_runner, task_runner, timer_runners
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.timer_runners import ScheduleRunner
-from wetware.work.node.worker import Worker
 
 pytestmark = [pytest.mark.slow, pytest.mark.search]
 
@@ -95,12 +95,12 @@ async def history(seed, monkeypatch):
 
     monkeypatch.setattr(job_runner, "_run", run)
     monkeypatch.setattr(groups, "SHARD_COUNT", 2)  # so that groups share records
-    for module in (job_runner, task_runner, timer_runners, worker, jobs_module, pausable_queue):
+    for module in (job_runner, task_runner, timer_runners, claimer, jobs_module, pausable_queue):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
 
     def node(number):
         kinds = [partial(JobRunner, session=lambda _account: None, room=3), ScheduleRunner]
-        working = Worker(InternalRecords(service), f"node {number}", kinds)
+        working = Claimer(InternalRecords(service), f"node {number}", kinds)
         working._random = chance
         return asyncio.create_task(working.run())
 

@@ -35,7 +35,7 @@ async def cluster(tmp_path, monkeypatch):
     """A node with two tenants, and Ada's client. The node retries held work frequently."""
     monkeypatch.setattr(task_runner, "FIRST_POSTPONEMENT_SECONDS", 0.01)
     monkeypatch.setattr(task_runner, "MAX_POSTPONEMENT_SECONDS", 0.01)
-    monkeypatch.setattr("wetware.work.node.worker.LEASE_CHECK_INTERVAL_SECONDS", 0.02)
+    monkeypatch.setattr("wetware.work.node.claimer.LEASE_CHECK_INTERVAL_SECONDS", 0.02)
     monkeypatch.setattr("wetware.work.node.replica_runner.READY_AFTER_SECONDS", 0.05)
     monkeypatch.setattr("wetware.work.extension.STORE_POLL_INTERVAL_SECONDS", 0.02)
     options = {"ns": "refused", "runtime": RuntimeDirectory(tmp_path / "run")}

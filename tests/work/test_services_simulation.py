@@ -17,10 +17,10 @@ from wetware.kv.server import StoreService
 from wetware.pool.core.placement import Candidate
 from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.work.access import NodeAccess, list_queues_and_services
-from wetware.work.node import replica_runner, worker
+from wetware.work.node import claimer, replica_runner
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.node_lease import LEASE_SECONDS
 from wetware.work.node.replica_runner import ReplicaRunner
-from wetware.work.node.worker import Worker
 from wetware.work.services import Service
 
 pytestmark = pytest.mark.search
@@ -79,9 +79,9 @@ class Node:
     def start(self):
         service = StoreService(lambda: self.store)
         kinds = [partial(ReplicaRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
-        worker = self.worker = Worker(InternalRecords(service), "node", kinds)
-        worker._random = self._chance
-        self._working = asyncio.create_task(worker.run())
+        claimer = self.claimer = Claimer(InternalRecords(service), "node", kinds)
+        claimer._random = self._chance
+        self._working = asyncio.create_task(claimer.run())
 
     async def die(self):
         for process in self.processes:
@@ -117,7 +117,7 @@ async def disturb(nodes, chance):
 def start_cluster(chance, log, monkeypatch, count=NODES, trouble=0.01):
     """Start simulated nodes, and return them with a handle for a service."""
     loop = asyncio.get_running_loop()
-    for module in (replica_runner, worker):
+    for module in (replica_runner, claimer):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
     monkeypatch.setattr(replica_runner, "ProgramSource", lambda content: content)
     store = SimulatedStore(chance, trouble)
@@ -369,7 +369,7 @@ def test_replica_is_not_ready_while_it_stops_for_an_update(monkeypatch):
 def test_replica_is_not_ready_once_its_node_shuts_down(monkeypatch):
     async def scenario():
         async with busy_singleton(monkeypatch, 1) as (service, (node,), _):
-            await node.worker.drain(0.0)
+            await node.claimer.drain(0.0)
             await asyncio.sleep(1)
             state = await service.state()
             assert (state.ready, str(state)) == (0, "replica 0 is stopping: its node is shutting down")

@@ -20,9 +20,9 @@ from wetware.work import jobs as jobs_module
 from wetware.work.access import NodeAccess
 from wetware.work.core.records import JOB_PREFIX
 from wetware.work.jobs import Jobs
-from wetware.work.node import clock_watch, timer_runners, worker
+from wetware.work.node import claimer, clock_watch, timer_runners
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.timer_runners import ScheduleRunner
-from wetware.work.node.worker import Worker
 
 pytestmark = pytest.mark.search
 
@@ -41,12 +41,12 @@ async def history(seed, monkeypatch):
     ways = [store.node_view() for _ in range(NODES)]
     began = loop.time()
     clock = SimpleNamespace(time=lambda: START + loop.time() - began + ahead.get())
-    for module in (timer_runners, worker, jobs_module):
+    for module in (timer_runners, claimer, jobs_module):
         monkeypatch.setattr(module, "time", clock)
 
     async def node(number):
         ahead.set(chance.uniform(-3, 3))
-        working = Worker(
+        working = Claimer(
             InternalRecords(StoreService(lambda: ways[number])), f"node {number}", [ScheduleRunner]
         )
         working._random = chance
@@ -107,7 +107,7 @@ def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
         loop, wrong = asyncio.get_running_loop(), [0.0]
         began = loop.time()
         clock = SimpleNamespace(time=lambda: START + loop.time() - began + wrong[0])
-        for module in (timer_runners, worker, jobs_module):
+        for module in (timer_runners, claimer, jobs_module):
             monkeypatch.setattr(module, "time", clock)
         monkeypatch.setattr(clock_watch, "_boot_time", lambda: wrong[0])
         store = SimulatedStore(random.Random(0), trouble=0)
@@ -115,7 +115,7 @@ def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
         service.home = "ada/1"
         await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
         caplog.clear()  # the warning that the queue has no program
-        node = asyncio.create_task(Worker(InternalRecords(service), "node", [ScheduleRunner]).run())
+        node = asyncio.create_task(Claimer(InternalRecords(service), "node", [ScheduleRunner]).run())
         for wrong[0] in (0.0, 365 * 86400.0, 0.0):
             await asyncio.sleep(45)
         node.cancel()

@@ -32,6 +32,7 @@ from wetware.work.access import NodeAccess, list_queues_and_services
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.node import (
+    claimer,
     function_runner,
     function_step,
     function_step_records,
@@ -39,7 +40,6 @@ from wetware.work.node import (
     replica_runner,
     task_runner,
     timer_runners,
-    worker,
 )
 from wetware.work.node.secret_store import SecretStore
 from wetware.work.secrets import Secrets
@@ -168,7 +168,7 @@ class Work(RuleBasedStateMachine):
             replica_runner,
             task_runner,
             timer_runners,
-            worker,
+            claimer,
         )
         for module in (*modules, jobs_module, functions_module):
             self.patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
@@ -188,7 +188,7 @@ class Work(RuleBasedStateMachine):
             ),
             timer_runners.ScheduleRunner,
         ]
-        self.worker = asyncio.create_task(worker.Worker(InternalRecords(service), "node", kinds).run())
+        self.claimer = asyncio.create_task(claimer.Claimer(InternalRecords(service), "node", kinds).run())
         service.home = "bob/1"
         bob = NodeAccess(service, None)
         self.bobs_queue = Jobs(bob, "q")

@@ -20,9 +20,9 @@ from wetware.sandbox.result import Result
 from wetware.work.access import NodeAccess
 from wetware.work.core.records import DONE_PREFIX
 from wetware.work.jobs import Jobs
-from wetware.work.node import job_runner, worker
+from wetware.work.node import claimer, job_runner
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.job_runner import JobRunner
-from wetware.work.node.worker import Worker
 
 pytestmark = [pytest.mark.slow, pytest.mark.search]
 
@@ -51,14 +51,14 @@ async def history(seed, monkeypatch):
 
     monkeypatch.setattr(job_runner, "_run", do)
     monkeypatch.setattr(job_runner, "_run_empty_program", rehearse)
-    for module in (job_runner, worker):
+    for module in (job_runner, claimer):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
 
     def node(number):
         kinds = [partial(JobRunner, session=lambda _account: None, room=4)]
-        worker = Worker(InternalRecords(service), f"node {number}", kinds)
-        worker._random = chance
-        return asyncio.create_task(worker.run())
+        claimer = Claimer(InternalRecords(service), f"node {number}", kinds)
+        claimer._random = chance
+        return asyncio.create_task(claimer.run())
 
     nodes = [node(number) for number in range(NODES)]
 

@@ -33,8 +33,8 @@ from wetware.work.access import NodeAccess
 from wetware.work.jobs import Jobs
 from wetware.work.node.accounts import WorkAccounts
 from wetware.work.node.admission import AdmissionControl
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.job_runner import JobRunner
-from wetware.work.node.worker import Worker
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
@@ -183,8 +183,8 @@ async def job_case(folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     async with _node_without_guests(folder) as (node, program, clock):
         sessions = AccountSessions(lambda: node.guests, (_ACCOUNT, 1, "anna"), policy, unused, {})
         admission = AdmissionControl(WorkAccounts(policy, sessions, service, unused, (), unused), WorkSession)
-        kinds = [lambda worker: JobRunner(worker, admission.recent_session, _JOB_SLOTS)]
-        working = asyncio.create_task(Worker(InternalRecords(service), "anna", kinds, None, admission).run())
+        kinds = [lambda claimer: JobRunner(claimer, admission.recent_session, _JOB_SLOTS)]
+        working = asyncio.create_task(Claimer(InternalRecords(service), "anna", kinds, None, admission).run())
         jobs, numbers = Jobs(NodeAccess(service, unused), "q"), itertools.count()
         (path := folder / "empty.wasm").write_bytes(program)
         await jobs.use(path)

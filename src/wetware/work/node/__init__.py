@@ -1,6 +1,6 @@
 """The node's side of durable work: it claims the tasks that are due, and has one runner per kind.
 
-`worker.py` watches the records, checks them with `admission.py`, and claims tasks under the lease in
+`claimer.py` watches the records, checks them with `admission.py`, and claims tasks under the lease in
 `node_lease.py`. It hands each task to a subclass of `task_runner.py`:
 
 - `job_runner.py` runs jobs, with `job_attempt.py` for one attempt and `job_slots.py` for those that wait.

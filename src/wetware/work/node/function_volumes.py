@@ -20,8 +20,8 @@ from wetware.work.node.volume_bindings import is_binding, unbound_warning, writa
 if TYPE_CHECKING:
     from wetware.work.core.functions import Function
     from wetware.work.core.records import RecordKey
+    from wetware.work.node.claimer import Claimer
     from wetware.work.node.volume_bindings import VolumeBindings
-    from wetware.work.node.worker import Worker
 
 __all__ = ["bind_function"]
 
@@ -29,12 +29,12 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 async def bind_function(
-    bindings: VolumeBindings | None, worker: Worker, place: RecordKey, task: Function
+    bindings: VolumeBindings | None, claimer: Claimer, place: RecordKey, task: Function
 ) -> dict[str, bytes]:
     """Return the records to write with a function's claim. Raises like `VolumeBindings.bind`."""
 
     async def read(kind: str) -> bytes:
-        found = await worker.read_record(place.sibling(kind))
+        found = await claimer.read_record(place.sibling(kind))
         return found.value if found else b""
 
     names: list[str] = []

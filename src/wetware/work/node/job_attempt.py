@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.running import ActiveRun
     from wetware.work.core.records import RecordKey
+    from wetware.work.node.claimer import Claimer
     from wetware.work.node.job_waits import JobWaits
-    from wetware.work.node.worker import Worker
 
 __all__ = ["JobAttempt"]
 
@@ -39,13 +39,15 @@ class JobAttempt:
         answering: the task that answers requests for the output; None if there was no request.
     """
 
-    def __init__(self, worker: Worker, place: RecordKey, version: int, number: int, waits: JobWaits) -> None:
+    def __init__(
+        self, claimer: Claimer, place: RecordKey, version: int, number: int, waits: JobWaits
+    ) -> None:
         self.place, self.version, self.number, self.waits = place, version, number, waits
         self.instance = ""
         self.started = 0.0
         self.stop_reason: ExitReason | None = None
         self.answering: asyncio.Task[None] | None = None
-        self._worker = worker
+        self._claimer = claimer
         self._execution: asyncio.Task[object] | None = None
         self._process: ActiveRun | None = None
         self._result: Result | None = None
@@ -100,7 +102,7 @@ class JobAttempt:
             put = await self._changed_logs()
             try:
                 if put or delete:  # the store's reserve is for results
-                    await self._worker.write_records(expect, put, delete, space=Space.NEW_DATA)
+                    await self._claimer.write_records(expect, put, delete, space=Space.NEW_DATA)
             except WetwareError as error:
                 _log.warning("cannot store the output of %s: %s", self.place, error)
 
@@ -111,12 +113,12 @@ class JobAttempt:
         tails = stdout[-MAX_OUTPUT_BYTES:], stderr[-MAX_OUTPUT_BYTES:]
         omitted = len(stdout) - len(tails[0]), len(stderr) - len(tails[1])
         key = self.place.sibling(LOGS_PREFIX)
-        before = item.value if (item := await self._worker.read_record(key)) else b""
+        before = item.value if (item := await self._claimer.read_record(key)) else b""
         outputs = [each for each in read_logs(before) if each.attempt < self.number]
         outputs.append(JobOutput(self.number, self.started, *tails, *omitted))
         content = encode_logs(outputs)
         try:
-            self._worker.quota.admit(self.place.account, {key: content})
+            self._claimer.quota.admit(self.place.account, {key: content})
         except LimitError:
             content = encode_logs(outputs, 0)
         return {} if content == before else {key: content}

@@ -86,8 +86,8 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.wasm.limits import Limits
     from wetware.work.core.schedule import ClaimCandidate
+    from wetware.work.node.claimer import Claimer
     from wetware.work.node.names import AccountSession
-    from wetware.work.node.worker import Worker
 
 __all__ = ["JobRunner"]
 
@@ -106,7 +106,7 @@ class JobRunner(TaskRunner[Job]):
     """Runs jobs on one node.
 
     Args:
-        worker: see `TaskRunner`.
+        claimer: see `TaskRunner`.
         session: returns the session of an account on this node.
         room: the maximum number of concurrent jobs; by default two per CPU.
     """
@@ -122,9 +122,9 @@ class JobRunner(TaskRunner[Job]):
     record: ClassVar[type[Job]] = Job
 
     def __init__(
-        self, worker: Worker, session: Callable[[str], AccountSession], room: int | None = None
+        self, claimer: Claimer, session: Callable[[str], AccountSession], room: int | None = None
     ) -> None:
-        super().__init__(worker, room or 2 * usable_cpus())
+        super().__init__(claimer, room or 2 * usable_cpus())
         self._session = session
         self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
         self._last_limited: tuple[QueueConfig, Limits, QueueConfig] | None = None
@@ -175,9 +175,9 @@ class JobRunner(TaskRunner[Job]):
 
     def check_queue(self, queue: str) -> None:
         if (use := self._config_of_queue(queue)) is not None:
-            self.worker.check_placement(use.where)
-            if self.worker.admission is not None:
-                self.worker.admission.check_queue(queue, use.spec)
+            self.claimer.check_placement(use.where)
+            if self.claimer.admission is not None:
+                self.claimer.admission.check_queue(queue, use.spec)
                 if use.spec.get("capabilities"):
                     target = RecordKey(queue, JOB_PREFIX)
                     # A node's first check only starts to load the names, and would cause a false warning.
@@ -189,7 +189,7 @@ class JobRunner(TaskRunner[Job]):
         super().on_task(place, task, version)
         if task is None and place not in self._writing_results:  # it was cancelled or removed
             self._stop_removed_job(place)
-        if task is None or (task.holder and task.holder != self.worker.mine):
+        if task is None or (task.holder and task.holder != self.claimer.mine):
             self._runs.pop(place, None)
 
     def _stop_removed_job(self, place: RecordKey) -> None:
@@ -209,11 +209,11 @@ class JobRunner(TaskRunner[Job]):
         # Before the first attempt, the record has only the trace link, and what `retry` keeps for the keys.
         if not (task.begun or needs_keys or tracing.is_enabled()):
             return AttemptHistory([], task.priority, task.files, group=task.group)
-        found = await self.worker.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX))
+        found = await self.claimer.read_record(place.sibling(ATTEMPT_HISTORY_PREFIX))
         stored = read_stored_attempts(found)
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
         instance = stored.instance
-        if needs_keys and (job := await self.worker.read_record(str(place))) is not None:
+        if needs_keys and (job := await self.claimer.read_record(str(place))) is not None:
             is_own = found is not None and found.version >= job.created  # or a removed namesake has left it
             if not (instance and is_own):  # a backup has both parts, even if the job has not yet run
                 instance = f"{await self._load_salt()}/{job.created}"
@@ -223,8 +223,8 @@ class JobRunner(TaskRunner[Job]):
 
     async def _load_salt(self) -> str:
         """Return the store's random part of idempotency keys. Revisions alone would repeat in a new store."""
-        while (found := await self.worker.read_record(_SALT_KEY)) is None:
-            await self.worker.write_when_possible({_SALT_KEY: 0}, {_SALT_KEY: secrets.token_bytes(8)})
+        while (found := await self.claimer.read_record(_SALT_KEY)) is None:
+            await self.claimer.write_when_possible({_SALT_KEY: 0}, {_SALT_KEY: secrets.token_bytes(8)})
         return found.value.hex()
 
     async def stop(self) -> None:
@@ -235,7 +235,7 @@ class JobRunner(TaskRunner[Job]):
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
-        runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
+        runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.claimer.name, time.time())
         claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
 
@@ -283,7 +283,7 @@ class JobRunner(TaskRunner[Job]):
 
     async def run_task(self, place: RecordKey, task: Job, version: int) -> None:
         waits = JobWaits(partial(self._slot_use.set_awaited, place))
-        attempt = self._attempts[place] = JobAttempt(self.worker, place, version, task.begun, waits)
+        attempt = self._attempts[place] = JobAttempt(self.claimer, place, version, task.begun, waits)
         try:
             await self._run_attempt(attempt, task)
         finally:
@@ -301,7 +301,7 @@ class JobRunner(TaskRunner[Job]):
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
             return
-        if (full := self.worker.quota.exceeded_results_limit(place.account)) is not None:
+        if (full := self.claimer.quota.exceeded_results_limit(place.account)) is not None:
             await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
             return
         try:
@@ -325,7 +325,7 @@ class JobRunner(TaskRunner[Job]):
                 await self._release_unstarted_job(place, version, task, runs)
             return
         if isinstance(attempt.stop_reason, Killed):  # unless the job was removed, the client wrote its result
-            if (done := await self.worker.read_record(place.sibling(DONE_PREFIX))) is not None:
+            if (done := await self.claimer.read_record(place.sibling(DONE_PREFIX))) is not None:
                 await attempt.store_output({place.sibling(DONE_PREFIX): done.version})
         elif not isinstance(result.reason, NodeLost):
             await self._retry_or_finish(attempt, task, runs, result, use=use, node=node)
@@ -377,9 +377,9 @@ class JobRunner(TaskRunner[Job]):
 
         The configuration is the queue's, with the job's limits and files applied.
         """
-        self.worker.check_placement(use.where)  # it may have changed since the claim
-        if self.worker.admission is not None:
-            limits = self.worker.admission.check_queue(place.queue, use.spec)
+        self.claimer.check_placement(use.where)  # it may have changed since the claim
+        if self.claimer.admission is not None:
+            limits = self.claimer.admission.check_queue(place.queue, use.spec)
             last = self._last_limited
             if last is None or last[0] is not use or last[1] is not limits:
                 last = self._last_limited = use, limits, replace(use, spec={**use.spec, "limits": limits})
@@ -461,7 +461,7 @@ class JobRunner(TaskRunner[Job]):
         try:
             blobs = [*result.blobs, task.files] if task.files else result.blobs
             try:
-                await self.worker.write_records(expect, put, delete, blobs)
+                await self.claimer.write_records(expect, put, delete, blobs)
             except WetwareError as error:  # the store is full, or a blob cannot be replicated
                 reason = Trapped(f"the job has ended, but its result could not be stored: {error}")
                 fallback = {**put, done: pack(reason, _job_input(task), begun=task.begun)}
@@ -480,12 +480,12 @@ class JobRunner(TaskRunner[Job]):
         """Store the full result if there is space for it. Otherwise store the short `fallback` result."""
         # The rewrite of the attempts is a small write that shows when the store has space again.
         attempts = dict([next(iter(whole.items()))])
-        if not await self.worker.write_when_possible(expect, attempts):
+        if not await self.claimer.write_when_possible(expect, attempts):
             return
         try:
-            await self.worker.write_records(expect, whole, delete, blobs)
+            await self.claimer.write_records(expect, whole, delete, blobs)
         except WetwareError:
-            await self.worker.write_when_possible(expect, fallback, delete)
+            await self.claimer.write_when_possible(expect, fallback, delete)
 
     async def _release_unstarted_job(
         self, place: RecordKey, version: int, task: Job, runs: AttemptHistory
@@ -497,7 +497,7 @@ class JobRunner(TaskRunner[Job]):
 
     async def _write_job_record(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
         put = {str(place): job.content(), place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
-        await self.worker.write_when_possible({str(place): version}, put)
+        await self.claimer.write_when_possible({str(place): version}, put)
 
 
 def _needs_keys(use: QueueConfig) -> bool:

@@ -63,13 +63,13 @@ class JobSlots:
 
     def report_stalls(self) -> None:
         """Store why ready jobs do not start. Call this about once a second."""
-        worker = self._runner.worker
+        claimer = self._runner.claimer
         for queue, reason in self._reasons.changes(self._current_reasons()).items():
-            waiting = WaitingReason(JOB_PREFIX, worker.name, reason, time.time()) if reason else None
+            waiting = WaitingReason(JOB_PREFIX, claimer.name, reason, time.time()) if reason else None
             if waiting is not None and not waiting.is_routine:
                 _log.warning("%s: %s", queue, reason)
             # A kind of its own keeps this record apart from that of a postponed queue.
-            worker.set_waiting_reason(RecordKey(queue, "slots"), waiting)
+            claimer.set_waiting_reason(RecordKey(queue, "slots"), waiting)
 
     def _current_reasons(self) -> dict[str, str]:
         runner, reasons = self._runner, {}

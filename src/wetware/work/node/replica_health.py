@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.serving.site import Site
     from wetware.work.core.health import HealthCheck, Readiness
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
 __all__ = ["ReplicaHealth"]
 
@@ -40,7 +40,7 @@ class ReplicaHealth:
     """The health of one run of a replica.
 
     Args:
-        worker: writes the record under this node's lease.
+        claimer: writes the record under this node's lease.
         key: the key of the record.
         site: the replica's site; None if it serves no HTTP, or has already exited.
         check: the health check of its version.
@@ -58,7 +58,7 @@ class ReplicaHealth:
 
     def __init__(
         self,
-        worker: Worker,
+        claimer: Claimer,
         key: str,
         site: Site | None,
         check: HealthCheck | None,
@@ -75,7 +75,7 @@ class ReplicaHealth:
         self.start_timeout = readiness.seconds_to_start(check)
         self._spawned_at = asyncio.get_running_loop().time()
         self._tasks: list[asyncio.Task[None]] = []
-        self._worker = worker
+        self._claimer = claimer
         self._key, self._warning_key = key, warning_key
         self._site = site
         self._check = check
@@ -220,4 +220,4 @@ class ReplicaHealth:
     async def _write(self, problem: str, warning: str) -> None:
         texts = {self._key: problem, self._warning_key: warning}
         put = {key: Health(text).content() for key, text in texts.items() if text}
-        await self._worker.write_records({}, put, [key for key in texts if key not in put], leased=bool(put))
+        await self._claimer.write_records({}, put, [key for key in texts if key not in put], leased=bool(put))

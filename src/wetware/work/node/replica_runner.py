@@ -75,8 +75,8 @@ if TYPE_CHECKING:
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.actor_replicas import OpenActorHosts, RunningTurns
+    from wetware.work.node.claimer import Claimer
     from wetware.work.node.names import AccountSession
-    from wetware.work.node.worker import Worker
     from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["ReplicaRunner"]
@@ -97,7 +97,7 @@ class ReplicaRunner(TaskRunner[Replica]):
     """Runs the replicas of services on one node.
 
     Args:
-        worker: see `TaskRunner`.
+        claimer: see `TaskRunner`.
         session: returns the session of an account on this node.
         me: returns this node's attributes for placement conditions.
         site_of: returns the site of a live process on this node, if it has one.
@@ -114,14 +114,14 @@ class ReplicaRunner(TaskRunner[Replica]):
 
     def __init__(
         self,
-        worker: Worker,
+        claimer: Claimer,
         session: Callable[[str], AccountSession],
         me: Callable[[], Candidate],
         site_of: Callable[[ReplicaProcess], Site | None] = lambda _process: None,
         tree_of: Callable[[ReplicaProcess], TreeStatus | None] = lambda _process: TreeStatus(),
         actor_hosts: OpenActorHosts | None = None,
     ) -> None:
-        super().__init__(worker, MAX_REPLICAS_PER_NODE)
+        super().__init__(claimer, MAX_REPLICAS_PER_NODE)
         self._session = session
         self._me = me
         self._site_of = site_of
@@ -157,7 +157,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             if rollout is not None and rollout.done():
                 del self._rollouts[queue]
             if self._synced and queue not in self._rollouts and self._services[queue].is_updating:
-                work = Rollout(self.worker, queue, partial(self._refusal_reason, queue)).run(
+                work = Rollout(self.claimer, queue, partial(self._refusal_reason, queue)).run(
                     partial(self._current_service, queue)
                 )
                 self._rollouts[queue] = asyncio.create_task(work, name=f"update of {queue}")
@@ -223,7 +223,7 @@ class ReplicaRunner(TaskRunner[Replica]):
         return ""
 
     async def _policy_refusal(self, queue: str, version: Version) -> str:
-        admission = self.worker.admission
+        admission = self.claimer.admission
         return "" if admission is None else await admission.refusal_reason(queue.split("/")[1], version.spec)
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
@@ -297,7 +297,7 @@ class ReplicaRunner(TaskRunner[Replica]):
 
     async def run_task(self, place: RecordKey, task: Replica, version: int) -> None:
         await self._wait_for_predecessor(place, version)
-        record = self._run_records[place, version] = RunRecord(self.worker, place, version)
+        record = self._run_records[place, version] = RunRecord(self.claimer, place, version)
         try:
             await record.hold_during(partial(self._run_replica, place, task, version))
         finally:
@@ -340,7 +340,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             site.route = route_of(place.account, dns_label(place.name)).encode()
             self._run_records[place, version].routed = site.routed
         health = ReplicaHealth(
-            self.worker,
+            self.claimer,
             f"{place.sibling(HEALTH_PREFIX)}/{version}",
             site,
             check,
@@ -359,7 +359,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             drain_time,
             end=asyncio.ensure_future(process.monitor()),
             ready=asyncio.ensure_future(health.wait_until_ready(started, READY_AFTER_SECONDS)),
-            cut_off=asyncio.ensure_future(self.worker.cut_off.wait()),
+            cut_off=asyncio.ensure_future(self.claimer.cut_off.wait()),
             unhealthy=health.failed,
             turns=turns,
         )
@@ -484,7 +484,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 endpoint = endpoint_of(place, url, advertised_addresses(self._me().meta))
                 await self._run_records[place, run].publish(endpoint)
             is_ready = replace(copy, ready=True, fence=run, process=process.address, address=ready.result())
-            await self.worker.write_records({str(place): version}, {str(place): is_ready.content()})
+            await self.claimer.write_records({str(place): version}, {str(place): is_ready.content()})
             return False
         obsolete = obsolete_versions(known.service, known.versions)
         step = next_step(known.service, known.replicas, 1 + len(obsolete), place.key_as_int)
@@ -499,7 +499,7 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return True
             twin = str(place._replace(key=str(alternate_replica_slot(place.key_as_int))))
             expect = {f"{place.queue}{SERVICE_KEY}": known.revision, str(place): version, twin: 0}
-            await self.worker.write_records(expect, {twin: Replica(version=wanted).content()})
+            await self.claimer.write_records(expect, {twin: Replica(version=wanted).content()})
         if step is Step.FINISH_UPDATE:
             await self._finish_update(place.queue)
         return False
@@ -510,32 +510,32 @@ class ReplicaRunner(TaskRunner[Replica]):
         Each replica has two record slots. The record is moved to the first.
         """
         key = str(place._replace(key=str(replica_of(place.key_as_int))))
-        while (found := await self.worker.read_record(str(place))) is not None:
+        while (found := await self.claimer.read_record(str(place))) is not None:
             copy = Replica.read(found.value)
-            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+            if (copy.fence or found.version) != run or copy.holder != self.claimer.mine:
                 return
             delete = [f"{place.queue}{PLACEMENT_KEY}", *({found.key} - {key})]
             put = {key: copy.without_node().with_version(wanted).content()}
-            if await self.worker.write_records({found.key: found.version}, put, delete):
+            if await self.claimer.write_records({found.key: found.version}, put, delete):
                 return
 
     async def _finish_update(self, queue: str) -> None:
         """Record that an update is complete."""
-        found = await self.worker.read_record(f"{queue}{SERVICE_KEY}")
+        found = await self.claimer.read_record(f"{queue}{SERVICE_KEY}")
         if found is not None and (service := Service.read(found.value)) == self._services[queue].service:
             obsolete = obsolete_versions(service, self._services[queue].versions)
             old = [f"{queue}{VERSION_PREFIX}{each}" for each in obsolete]
             old.append(f"{queue}{PLACEMENT_KEY}")
             settled = replace(service, before=0).content()
-            await self.worker.write_records({found.key: found.version}, {found.key: settled}, old)
+            await self.claimer.write_records({found.key: found.version}, {found.key: settled}, old)
 
     async def _update_record(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
         """Apply `change` to a replica's record, unless the replica was claimed again since."""
-        while (found := await self.worker.read_record(str(place))) is not None:
+        while (found := await self.claimer.read_record(str(place))) is not None:
             copy = Replica.read(found.value)
-            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+            if (copy.fence or found.version) != run or copy.holder != self.claimer.mine:
                 return
-            if await self.worker.write_when_possible(
+            if await self.claimer.write_when_possible(
                 {found.key: found.version}, {found.key: change(copy).content()}
             ):
                 return
@@ -544,16 +544,16 @@ class ReplicaRunner(TaskRunner[Replica]):
         """Record that a replica exited or failed to start."""
         at = f"{place.queue}{SERVICE_KEY}"
         while True:
-            found, of_service = await self.worker.read_record(str(place)), await self.worker.read_record(at)
+            found, of_service = await self.claimer.read_record(str(place)), await self.claimer.read_record(at)
             if found is None or of_service is None:
                 return
             copy, service = Replica.read(found.value), Service.read(of_service.value)
-            if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
+            if (copy.fence or found.version) != run or copy.holder != self.claimer.mine:
                 return
             surge = alternate_replica_slot(place.key_as_int) in self._services[place.queue].copies
             after, updated = records_after_exit(service, copy, why, said, time.time(), lasted, surge=surge)
             expect, put = {found.key: found.version}, {found.key: after.content()}
             if updated != service:
                 expect[at], put[at] = of_service.version, updated.content()
-            if await self.worker.write_when_possible(expect, put):
+            if await self.claimer.write_when_possible(expect, put):
                 return

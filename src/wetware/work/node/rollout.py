@@ -34,7 +34,7 @@ from wetware.work.core.scaling import Scaling, service_writes
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
 __all__ = ["KnownService", "Rollout", "fixed_address"]
 
@@ -106,13 +106,13 @@ class Rollout:
     """Carries out this node's part in the rolling update of one service.
 
     Args:
-        worker: reads and writes the records.
+        claimer: reads and writes the records.
         queue: the prefix of the service's keys.
         refusal: returns why this node cannot run a version; empty if it can.
     """
 
-    def __init__(self, worker: Worker, queue: str, refusal: Callable[[Version], Awaitable[str]]) -> None:
-        self._worker = worker
+    def __init__(self, claimer: Claimer, queue: str, refusal: Callable[[Version], Awaitable[str]]) -> None:
+        self._claimer = claimer
         self._queue = queue
         self._refusal = refusal
         self._unplaced_since: dict[tuple[int, int], float] = {}
@@ -145,12 +145,12 @@ class Rollout:
         if (restored := known.scaling.restored(service)) != service:
             put, delete = service_writes(service, restored, replicas)
             put = {self._queue + each: value for each, value in put.items()}
-            await self._worker.write_records(expect, put, [self._queue + each for each in delete])
+            await self._claimer.write_records(expect, put, [self._queue + each for each in delete])
             return
         if (extra := find_leftover_replica_slot(service, replicas)) is not None:
             pair = [slot for slot in (extra, alternate_replica_slot(extra)) if slot in copies]
             expect |= {f"{self._queue}{REPLICA_PREFIX}{slot}": copies[slot][1] for slot in pair}
-            await self._worker.write_records(expect, {}, [f"{self._queue}{REPLICA_PREFIX}{extra}"])
+            await self._claimer.write_records(expect, {}, [f"{self._queue}{REPLICA_PREFIX}{extra}"])
             return
         wanted, accepted = known.versions.get(service.version), known.placement
         if wanted is None:  # a later version of wetware wrote it, so its nodes decide
@@ -166,7 +166,7 @@ class Rollout:
             self._unplaced_since.clear()
             placement = Placement(service.version, slot)
             if replicas[slot].version != service.version and accepted != placement:
-                await self._worker.write_records(
+                await self._claimer.write_records(
                     expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()}
                 )
         elif known.stopping and wanted.max_surge and fixed_address(wanted):
@@ -178,7 +178,9 @@ class Rollout:
                 >= PLACEMENT_TIMEOUT_SECONDS
             ):
                 why = f"no node can run it: {refusal}"
-                await self._worker.write_records(expect, {key: with_previous_version(service, why).content()})
+                await self._claimer.write_records(
+                    expect, {key: with_previous_version(service, why).content()}
+                )
 
     async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
         """Return the slot of a replica that has the new version but is not assigned to a live node."""
@@ -186,7 +188,7 @@ class Rollout:
             waits = copy.version == service.version and not copy.ready
             if waits and (
                 not copy.holder
-                or await self._worker.read_record(f"{LEASE_HOLDER_PREFIX}{copy.holder}") is None
+                or await self._claimer.read_record(f"{LEASE_HOLDER_PREFIX}{copy.holder}") is None
             ):
                 return slot
         return None

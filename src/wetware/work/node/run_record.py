@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.serving.routed_addresses import RoutedAddresses
     from wetware.work.core.records import RecordKey
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
 __all__ = ["RunRecord"]
 
@@ -28,7 +28,7 @@ class RunRecord:
     """The record of one run of a replica on this node.
 
     Args:
-        worker: writes the record under this node's lease.
+        claimer: writes the record under this node's lease.
         place: the key of the replica's record.
         fence: the fencing token of the run.
 
@@ -36,8 +36,8 @@ class RunRecord:
         routed: keeps the published address from other accounts; None until the replica has a site.
     """
 
-    def __init__(self, worker: Worker, place: RecordKey, fence: int) -> None:
-        self._worker = worker
+    def __init__(self, claimer: Claimer, place: RecordKey, fence: int) -> None:
+        self._claimer = claimer
         self._claim = {str(place): fence}
         self._key = f"{place.queue}{run_key(place.key_as_int, fence)}"
         self._endpoint_key = endpoint_key(place, fence)
@@ -54,7 +54,7 @@ class RunRecord:
         A cancellation leaves the record to the lease, which ends whenever the node cancels its tasks.
         """
         # The condition orders this write before any later claim, so the successor's node has seen it.
-        written = await self._worker.write_when_possible(
+        written = await self._claimer.write_when_possible(
             self._claim, {self._key: Run().content()}, leased=True
         )
         reporting = asyncio.create_task(self._write_stop_reason(written.revision), name=self._key)
@@ -68,7 +68,7 @@ class RunRecord:
             with self._route:  # a load balancer keeps the route for as long as the deletion takes
                 if (task := asyncio.current_task()) is not None and not task.cancelling():
                     # Also after a failed write: an earlier attempt may have succeeded, and lost its response.
-                    await self._worker.write_records({}, {}, [self._key, self._endpoint_key])
+                    await self._claimer.write_records({}, {}, [self._key, self._endpoint_key])
 
     async def publish(self, endpoint: Endpoint) -> None:
         """Publish the replica's address to load balancers, unless it was withdrawn."""
@@ -78,7 +78,7 @@ class RunRecord:
                 if self.routed is not None:
                     address = parse_address(endpoint.url.partition("://")[2], default_port=80)
                     self._route.enter_context(self.routed.published(address, endpoint.account))
-                await self._worker.write_records({}, {self._endpoint_key: endpoint.content()}, leased=True)
+                await self._claimer.write_records({}, {self._endpoint_key: endpoint.content()}, leased=True)
 
     def withdraw(self) -> None:
         """Delete the published address in the background. No record of the account can prevent that."""
@@ -89,7 +89,7 @@ class RunRecord:
         async with self._publishing:
             if self._is_published:
                 with contextlib.suppress(WetwareError):  # `hold_during` deletes it again
-                    await self._worker.write_records({}, {}, [self._endpoint_key])
+                    await self._claimer.write_records({}, {}, [self._endpoint_key])
 
     def report_stopping(self, reason: str) -> None:
         """Record in the background why the replica is stopping. An unreachable store must not delay it."""
@@ -100,4 +100,4 @@ class RunRecord:
     async def _write_stop_reason(self, version: int) -> None:
         content = Run(stopping=await self._stop_reason).content()
         with contextlib.suppress(WetwareError):  # the store is full, or the lease has ended
-            await self._worker.write_records({self._key: version}, {self._key: content}, leased=True)
+            await self._claimer.write_records({self._key: version}, {self._key: content}, leased=True)

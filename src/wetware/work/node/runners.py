@@ -1,4 +1,4 @@
-"""Creates a node's job worker, with one runner for each kind of task."""
+"""Creates a node's claimer, with one runner for each kind of task."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, cast
 from wetware.kv.internal_records import InternalRecords
 from wetware.spawn.tree_status import TreeStatus
 from wetware.work.node.admission import AdmissionControl
+from wetware.work.node.claimer import Claimer
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
-from wetware.work.node.worker import Worker
 from wetware.work.placement import candidate_of
 
 if TYPE_CHECKING:
@@ -30,10 +30,10 @@ if TYPE_CHECKING:
     from wetware.work.node.volume_bindings import VolumeBindings
     from wetware.work.sessions import ReplicaProcess
 
-__all__ = ["run_worker"]
+__all__ = ["run_claimer"]
 
 
-async def run_worker(
+async def run_claimer(
     service: StoreService[Any],
     accounts: Accounts,
     me: Callable[[], Heartbeat],
@@ -56,7 +56,7 @@ async def run_worker(
         bindings: keeps functions with their volumes.
         executor: runs the node's processes.
         lease: the node's lease.
-        check_placement: see `Worker`.
+        check_placement: see `Claimer`.
         actor_hosts: see `ReplicaRunner`.
     """
     session_of = admission.create_session
@@ -71,7 +71,7 @@ async def run_worker(
         has_tree = process.entry.children or (process.connection and process.connection.trees)
         return executor.tree_status(process) if has_tree else None
 
-    kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
+    kinds: list[Callable[[Claimer], TaskRunner[Any]]] = [
         partial(JobRunner, session=admission.recent_session),
         partial(
             ReplicaRunner,
@@ -85,8 +85,8 @@ async def run_worker(
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions, bindings=bindings),
     ]
-    worker = Worker(
+    claimer = Claimer(
         InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease, check_placement
     )
-    accounts.drain, accounts.leave = worker.drain, worker.leave
-    await worker.run()
+    accounts.drain, accounts.leave = claimer.drain, claimer.leave
+    await claimer.run()

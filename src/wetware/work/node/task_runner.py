@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
     Probe = Callable[[], Awaitable[None]]
 
@@ -87,7 +87,7 @@ class TaskRunner(ABC, Generic[T]):
     """Runs the tasks of one kind on a node.
 
     Args:
-        worker: the node's job worker, which claims tasks for this runner.
+        claimer: the node's claimer, which claims tasks for this runner.
         room: the maximum number of concurrent tasks.
 
     Attributes:
@@ -106,8 +106,8 @@ class TaskRunner(ABC, Generic[T]):
     claim_space: ClassVar[Space] = Space.START
     """How far claims may fill the store. They stop early enough for running tasks to store their outcomes."""
 
-    def __init__(self, worker: Worker, room: int) -> None:
-        self.worker = worker
+    def __init__(self, claimer: Claimer, room: int) -> None:
+        self.claimer = claimer
         self.schedule = TaskScheduler()
         self.claiming: set[RecordKey] = set()
         self.running: dict[tuple[RecordKey, int], asyncio.Task[None]] = {}
@@ -168,8 +168,8 @@ class TaskRunner(ABC, Generic[T]):
     # --- held work
     def check_queue(self, queue: str) -> None:
         """Raise `RefusedError` if this node refuses all tasks of a queue."""
-        if self.worker.admission is not None:
-            self.worker.admission.recent_session(queue.split("/")[1])
+        if self.claimer.admission is not None:
+            self.claimer.admission.recent_session(queue.split("/")[1])
 
     async def check_task(self, place: RecordKey, task: T) -> None:
         """Raise `WetwareError` if this node should not claim a task now."""
@@ -205,7 +205,7 @@ class TaskRunner(ABC, Generic[T]):
         busy, reason = classify_start_error(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
         if isinstance(error, RunsElsewhereError):
             if hold.reason:
-                self.worker.set_waiting_reason(target, None)
+                self.claimer.set_waiting_reason(target, None)
             hold.reason, hold.busy = "", False
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
         elif reason != hold.reason and not (busy and hold.busy):
@@ -213,7 +213,9 @@ class TaskRunner(ABC, Generic[T]):
                 logging.INFO if busy or hold.persists else logging.WARNING, "%s waits: %s", target, reason
             )
             task = f"{target.kind}{target.key}"
-            self.worker.set_waiting_reason(target, WaitingReason(task, self.worker.name, reason, hold.since))
+            self.claimer.set_waiting_reason(
+                target, WaitingReason(task, self.claimer.name, reason, hold.since)
+            )
             hold.reason, hold.busy = reason, busy
         self.schedule.pause(target)
 
@@ -223,7 +225,7 @@ class TaskRunner(ABC, Generic[T]):
             if hold.probing is not None:
                 hold.probing.cancel()
             if hold.reason:
-                self.worker.set_waiting_reason(target, None)
+                self.claimer.set_waiting_reason(target, None)
             self.schedule.resume(target, time.time())
             self.wakeup.set()
 
@@ -351,7 +353,7 @@ class TaskRunner(ABC, Generic[T]):
         self.schedule.put(place, task, version)
         # The response to a claim can be lost, so tasks start from the stored record instead.
         run = task.fence or version
-        if task.holder and task.holder == self.worker.mine and (place, run) not in self.running:
+        if task.holder and task.holder == self.claimer.mine and (place, run) not in self.running:
             self._launch_task(place, task, version, run)
 
     # --- running
@@ -368,7 +370,7 @@ class TaskRunner(ABC, Generic[T]):
 
     def as_claimed(self, task: T) -> T:
         """Return a copy of a task's record that is marked as claimed by this node, with one more attempt."""
-        return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
+        return replace(task, begun=task.begun + 1, holder=self.claimer.mine, fence=0, due=0.0)
 
     def _launch_task(self, place: RecordKey, task: T, version: int, run: int) -> None:
         execution = asyncio.create_task(

@@ -29,7 +29,7 @@ from wetware.work.node.task_runner import Claim, TaskRunner
 if TYPE_CHECKING:
     from wetware.work.core.records import RecordKey
     from wetware.work.core.schedule import ClaimCandidate
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
 __all__ = ["ExpiryRunner", "ScheduleRunner"]
 
@@ -41,8 +41,8 @@ _log = logging.getLogger("wetware.jobs")
 
 
 class _TimerRunner(TaskRunner[T]):
-    def __init__(self, worker: Worker) -> None:
-        super().__init__(worker, MAX_TIMERS_PER_CLAIM)
+    def __init__(self, claimer: Claimer) -> None:
+        super().__init__(claimer, MAX_TIMERS_PER_CLAIM)
 
     def on_task(self, place: RecordKey, task: T | None, version: int) -> None:
         if task is not None and not self.schedule.has_queue_limits(place.queue):
@@ -69,7 +69,7 @@ class ScheduleRunner(_TimerRunner[Timetable]):
     async def prepare_claim(self, place: RecordKey, task: Timetable) -> Claim:
         if task.skip_if_running and task.last:
             previous = place._replace(kind=JOB_PREFIX, key=f"{place.key} {task.last}")
-            if await self.worker.read_record(str(previous)) is not None:
+            if await self.claimer.read_record(str(previous)) is not None:
                 _log.info("the schedule %s skips a run: its previous job has not ended", place.key)
                 return Claim({str(place): replace(task, due=task.next_run_after(time.time())).content()}, [])
         return await super().prepare_claim(place, task)
@@ -81,7 +81,7 @@ class ScheduleRunner(_TimerRunner[Timetable]):
         runs = AttemptHistory(instance="scheduled")
         put = {str(added): job.content(), added.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         try:
-            self.worker.quota.admit(place.account, put)
+            self.claimer.quota.admit(place.account, put)
         except LimitError as error:
             _log.warning("the schedule %s adds no job for %s: %s", place.key, run_time, error)
             put = {}
@@ -98,7 +98,7 @@ class ExpiryRunner(_TimerRunner[Task]):
         """Accept every queue, so that results expire even if their owner may no longer run work here."""
 
     async def check_task(self, place: RecordKey, task: Task) -> None:
-        check_not_too_new(await self.worker.read_record(place.sibling(DONE_PREFIX)))
+        check_not_too_new(await self.claimer.read_record(place.sibling(DONE_PREFIX)))
 
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
     from wetware.work.core.functions import Function
     from wetware.work.core.records import RecordKey
-    from wetware.work.node.worker import Worker
+    from wetware.work.node.claimer import Claimer
 
 __all__ = ["read_verified_answer"]
 
@@ -24,7 +24,7 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 async def read_verified_answer(
-    worker: Worker, place: RecordKey, task: Function, version: int, number: str
+    claimer: Claimer, place: RecordKey, task: Function, version: int, number: str
 ) -> Item | None:
     """Return the answer to a wait, or None if there is none that the function may receive now.
 
@@ -32,16 +32,16 @@ async def read_verified_answer(
     is that of the function's record, which this node has claimed.
     """
     key, answerer_key = (f"{place.sibling(kind)}/{number}" for kind in (ANSWER_PREFIX, ANSWERER_PREFIX))
-    answer, asks_person = await worker.read_record(key), task.asks_person(number)
+    answer, asks_person = await claimer.read_record(key), task.asks_person(number)
     if answer is None or asks_person is False:
         return answer
-    answerer = await worker.read_record(answerer_key)
+    answerer = await claimer.read_record(answerer_key)
     if answerer is None:  # an earlier version stored the answer, unless both were deleted between the reads
-        return answer if await worker.read_record(key) == answer else None
+        return answer if await claimer.read_record(key) == answer else None
     with ignoring_damage():  # a damaged record vouches for nothing
         if Answerer.read(answerer.value).digest == task.answer_digest(number, answer.value):
             return answer
     if asks_person:  # an answer to an unknown wait stays until the function has reported that wait
         _log.warning("%s: discarding answer %s, which is not from the person who was asked", place, number)
-        await worker.write_when_possible({str(place): version, key: answer.version}, {}, [key, answerer_key])
+        await claimer.write_when_possible({str(place): version, key: answer.version}, {}, [key, answerer_key])
     return None

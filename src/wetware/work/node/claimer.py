@@ -1,4 +1,4 @@
-"""The job worker of a node: it claims the tasks that are due, and hands them to their runners.
+"""The claimer of a node: it claims the tasks that are due, and hands them to their runners.
 
 `work/core/schedule.py` decides which tasks start, and one `TaskRunner` per kind runs them. Invariants:
 
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.task_runner import Claim, TaskRunner
 
-__all__ = ["Worker"]
+__all__ = ["Claimer"]
 
 RETRY_DELAY_SECONDS: Final = 0.5
 """The delay before a failed request to the store is retried."""
@@ -92,7 +92,7 @@ def _check_fits(expect: Collection[str], put: Mapping[str, bytes], delete: Colle
         raise LocalError(str(error)) from None
 
 
-class Worker:
+class Claimer:
     """Claims and runs the cluster's tasks on one node.
 
     Args:
@@ -115,7 +115,7 @@ class Worker:
         self,
         store: InternalRecords,
         name: str,
-        kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
+        kinds: Sequence[Callable[[Claimer], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
         admission: AdmissionControl | None = None,
         lease: NodeLease | None = None,
