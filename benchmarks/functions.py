@@ -12,7 +12,7 @@ from pathlib import Path
 
 import wetware
 from sizes import sized
-from wetware.work.node.function_step import Session
+from wetware.work.node.function_turn import Session
 
 ANSWERS = 15
 WARM_UP = sized(10)

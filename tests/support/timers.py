@@ -17,7 +17,7 @@ GENEROUS_SECONDS = {
     "sandbox.run.DEFAULT_DEADLINE_SECONDS": 150.0,
     "sandbox.step_runner.INTERRUPT_GRACE_SECONDS": 30.0,
     "work.monitor.follower.LOAD_TIMEOUT_SECONDS": 60.0,
-    "work.node.function_step.CANCEL_GRACE_SECONDS": 200.0,
+    "work.node.function_turn.CANCEL_GRACE_SECONDS": 200.0,
 }
 """Timers that give up on something slow. Those that detect a lost node are not here: tests wait for them."""
 GRACE_SECONDS = 5.0

@@ -13,7 +13,7 @@ from web_server import WebServer
 
 from wetware.process.reasons import Killed
 from wetware.work.core.functions import MAX_CLEANUP_WAIT_SECONDS, Function
-from wetware.work.node import function_step
+from wetware.work.node import function_turn
 from wetware.work.node.call_journal import CallJournal
 from wetware.work.node.function_cancellation import Cancellation
 
@@ -131,7 +131,7 @@ async def test_result_says_if_the_cleanup_could_not_reach_a_completed_call(rig):
 
 @pytest.mark.slow
 async def test_history_says_that_the_cleanup_was_cut_off(rig, monkeypatch):
-    monkeypatch.setattr(function_step, "CANCEL_GRACE_SECONDS", 0)
+    monkeypatch.setattr(function_turn, "CANCEL_GRACE_SECONDS", 0)
     await rig.start("async def f():\n  try: await app.gate()\n  finally: await sleep(600)")
     await rig.reached(lambda: rig.app.gates[""])
     await rig.functions.cancel("f")

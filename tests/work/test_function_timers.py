@@ -22,7 +22,7 @@ from wetware.work import answers as stored_answers
 from wetware.work import function_questions
 from wetware.work.core.functions import EARLY_ANSWER_PREFIX, WaitDeadlines
 from wetware.work.function_questions import FunctionQuestions
-from wetware.work.node import function_step
+from wetware.work.node import function_turn
 
 pytestmark = PYTHON_GUESTS
 
@@ -134,7 +134,7 @@ async def test_deadline_that_passes_during_an_outage_waits_for_the_stored_replie
     await rig.start(SPAN.format(last=last))
     await rig.reached(lambda: rig.app.gates[""])
     later = "__import__('wetware.guest.functions').guest.functions.set_clock_ahead(7200)\n"
-    monkeypatch.setattr(function_step, "RESUME_SNIPPET", later + function_step.RESUME_SNIPPET)
+    monkeypatch.setattr(function_turn, "RESUME_SNIPPET", later + function_turn.RESUME_SNIPPET)
     await rig.interrupt()
     assert await rig.value() == expected
     assert (rig.app.calls[:2], rig.app.calls.count("ship"), await rig.warnings()) == (
@@ -180,7 +180,7 @@ async def f():
 @pytest.mark.slow
 async def test_delays_of_retrying_do_not_use_up_the_time_for_cleanup(rig, monkeypatch):
     deadlines = []
-    cancellation = function_step.Cancellation
+    cancellation = function_turn.Cancellation
     deadline = cancellation.deadline.fget
     monkeypatch.setattr(
         cancellation, "deadline", property(lambda self: deadlines.append(deadline(self)) or deadlines[-1])
@@ -278,7 +278,7 @@ async def answer_after(seconds, rig, monkeypatch):
     )
     monkeypatch.setattr(stored_answers, "time", later)
     ahead = f"__import__('wetware.guest.functions').guest.functions.set_clock_ahead({seconds})\n"
-    monkeypatch.setattr(function_step, "RESUME_SNIPPET", ahead + function_step.RESUME_SNIPPET)
+    monkeypatch.setattr(function_turn, "RESUME_SNIPPET", ahead + function_turn.RESUME_SNIPPET)
     questions = FunctionQuestions(lambda: rig.records)
     if listed := await questions.list():
         return await questions.answer(listed[0].id, True)

@@ -23,7 +23,7 @@ from wetware.work.access import NodeAccess
 from wetware.work.core.functions import RESULT_PREFIX, RESULT_RETENTION_SECONDS
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
-from wetware.work.node import call_journal, function_runner, function_step, function_step_records
+from wetware.work.node import call_journal, function_runner, function_turn, function_turn_records
 from wetware.work.node import claimer as claimer_module
 from wetware.work.node.claimer import Claimer
 from wetware.work.node.function_runner import FunctionRunner
@@ -33,8 +33,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.search]
 NODES = 3
 FUNCTIONS = 6
 WAITS = 4
-EXPECTED_STEP = 3
-"""The step that waits for a program instead of a person. Its answer may arrive at any time."""
+EXPECTED_TURN = 3
+"""The turn that waits for a program instead of a person. Its answer may arrive at any time."""
 CRASH_POINTS = (
     "before the call",
     "after its effect",
@@ -52,21 +52,21 @@ class Cluster:
 
     def __init__(self, chance):
         self.chance = chance
-        self.saved = {}  # by CID: the name, the step and the answers so far
+        self.saved = {}  # by CID: the name, the turn and the answers so far
         self.done = {}  # the side effects, by idempotency key
         self.calls = Counter()
-        self.received = {}  # each reply that a function has received, by its name, step and method
-        self.charges = {}  # the name, the step and the amount, by idempotency key
+        self.received = {}  # each reply that a function has received, by its name, turn and method
+        self.charges = {}  # the name, the turn and the amount, by idempotency key
         self.crashes = Counter()
-        self.violations = []  # a step would turn a failed assertion into the function's result
+        self.violations = []  # a failed assertion in a turn would become the function's result
 
 
 class Session:
-    """A fake interpreter. Its function pays at each step, and waits alternately for an answer and a timer."""
+    """A fake interpreter. Its function pays at each turn, and waits alternately for an answer and a timer."""
 
     def __init__(self, cluster, start, next_key, journal):
         self.cluster, self.start, self.next_key, self.journal = cluster, start, next_key, journal
-        self.name, self.step, self.got = cluster.saved.get(start, ("", 0, ()))
+        self.name, self.turn, self.got = cluster.saved.get(start, ("", 0, ()))
 
     async def __aenter__(self):
         await asyncio.sleep(self.cluster.chance.expovariate(20))
@@ -80,43 +80,43 @@ class Session:
     async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         values = values or {}
-        if source == function_step.RESULT_SNIPPET:
+        if source == function_turn.RESULT_SNIPPET:
             return _result(list(self.got))
         if "__arguments" in values:
             [self.name] = values["__arguments"]
         answers = values.get("__answers", {})
         moved = "__arguments" in values
         if (
-            self.step % 2 and str(self.step) in answers
-        ):  # it was waiting for the answer whose number is its step
-            self.got = (*self.got, answers[str(self.step)])
+            self.turn % 2 and str(self.turn) in answers
+        ):  # it was waiting for the answer whose number is its turn
+            self.got = (*self.got, answers[str(self.turn)])
             moved = True
-        elif not self.step % 2 and self.step and self.cluster.now() >= self.until():
+        elif not self.turn % 2 and self.turn and self.cluster.now() >= self.until():
             moved = True
         if moved:
-            self.step += 1
+            self.turn += 1
             self.pay()
             await self.call("charge", await self.call("quote"))
             await asyncio.sleep(self.cluster.chance.expovariate(20))
-        if self.step > WAITS:
+        if self.turn > WAITS:
             return _result({"done": True})
-        person = "" if self.step == EXPECTED_STEP else "ada"
-        asks = {str(self.step): [person, f"{self.name} {self.step}"]} if self.step % 2 else {}
+        person = "" if self.turn == EXPECTED_TURN else "ada"
+        asks = {str(self.turn): [person, f"{self.name} {self.turn}"]} if self.turn % 2 else {}
         until = None if asks else self.until()
         return _result({"until": until, "asks": asks, "rests": True, "stays": [], "lines": ["line 1"]})
 
     def until(self):
-        return 1e9 + 5 * self.step
+        return 1e9 + 5 * self.turn
 
     def pay(self):
-        number = self.next_key("shop", "pay", str(self.step).encode())
-        self.cluster.calls[self.name, self.step] += 1
-        assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
+        number = self.next_key("shop", "pay", str(self.turn).encode())
+        self.cluster.calls[self.name, self.turn] += 1
+        assert self.cluster.done.setdefault(number, (self.name, self.turn)) == (self.name, self.turn)
 
     async def call(self, method, amount=""):
         """Call a worker through the journal. It never replies the same twice, and sometimes with an error."""
-        cluster, call = self.cluster, (self.name, self.step, method)
-        key, name = self.journal.keys.next_call("shop", method, f"{self.step} {amount}".encode())
+        cluster, call = self.cluster, (self.name, self.turn, method)
+        key, name = self.journal.keys.next_call("shop", method, f"{self.turn} {amount}".encode())
         cluster.crashes["replayed"] += call in cluster.received
 
         async def send():
@@ -124,7 +124,7 @@ class Session:
             if call in cluster.received:
                 cluster.violations.append(f"{call} was sent again")
             if method == "charge":
-                cluster.charges[key] = self.name, self.step, amount
+                cluster.charges[key] = self.name, self.turn, amount
             await cluster.crash_at("after its effect")
             reply = str(cluster.chance.random())
             if cluster.chance.random() < 0.2:
@@ -154,7 +154,7 @@ class Session:
         if self.cluster.chance.random() < 0.2:
             raise LimitError("the disk is nearly full", limit="blob-space")
         cid = BlobCid.of(b"%d" % len(self.cluster.saved))
-        self.cluster.saved[str(cid)] = self.name, self.step, self.got
+        self.cluster.saved[str(cid)] = self.name, self.turn, self.got
         return cid
 
 
@@ -174,21 +174,21 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     cluster = Cluster(chance)
     cluster.now = lambda: 1e9 + loop.time()
     clock = SimpleNamespace(time=cluster.now)
-    for module in (function_step, function_step_records, function_runner, claimer_module, call_journal):
+    for module in (function_turn, function_turn_records, function_runner, claimer_module, call_journal):
         monkeypatch.setattr(module, "time", clock)
-    monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_STEP", 1000)
+    monkeypatch.setattr(function_runner, "MAX_ATTEMPTS_PER_TURN", 1000)
 
     async def succeed(*_arguments):
         pass
 
-    monkeypatch.setattr(function_step, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
-    monkeypatch.setattr(function_step, "probe_capacity", succeed)
+    monkeypatch.setattr(function_turn, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
+    monkeypatch.setattr(function_turn, "probe_capacity", succeed)
 
     async def key_maker(_node, _given, _declared, next_key, journal, **_options):
         return next_key, journal
 
-    monkeypatch.setattr(function_step, "resolve_spec", key_maker)
-    monkeypatch.setattr(function_step, "Session", lambda _node, keys, start: Session(cluster, start, *keys))
+    monkeypatch.setattr(function_turn, "resolve_spec", key_maker)
+    monkeypatch.setattr(function_turn, "Session", lambda _node, keys, start: Session(cluster, start, *keys))
 
     async def release(cid, _account):
         cluster.saved[str(cid)] = None  # resuming from a released state fails the function
@@ -274,9 +274,9 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
 
     async def answer_early(name):
         await asyncio.sleep(chance.choice([0, chance.expovariate(0.2)]))
-        answered[f"{name} {EXPECTED_STEP}"] = {name}
+        answered[f"{name} {EXPECTED_TURN}"] = {name}
         with contextlib.suppress(LocalError):  # the retry of an answer whose response was lost
-            await _until_done(functions.answer, f"{name}/{EXPECTED_STEP}", name)
+            await _until_done(functions.answer, f"{name}/{EXPECTED_TURN}", name)
 
     async with asyncio.timeout(36000):
         await asyncio.gather(*map(answer_early, names))
@@ -304,15 +304,15 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     for name, result in results.items():
         assert result.ok, result
         assert (result.attempts[-1].error, result.attempts[-1].ended is None) == ("", False)
-        expected = [answered[f"{name} {step}"] for step in range(1, WAITS + 1, 2)]
+        expected = [answered[f"{name} {turn}"] for turn in range(1, WAITS + 1, 2)]
         assert len(result.value) == len(expected)
         assert all(said in given for said, given in zip(result.value, expected, strict=True))
     # A receiver that deduplicates by idempotency key sees each side effect exactly once.
     assert Counter(done.values()) == dict.fromkeys(calls, 1)
-    assert calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
+    assert calls.keys() == {(name, turn) for name in names for turn in range(1, WAITS + 2)}
     assert cluster.violations == []
     # Each payment has the amount that its function had received, and there is no other.
-    assert sorted(charges) == sorted((*step, cluster.received[*step, "quote"]) for step in calls)
+    assert sorted(charges) == sorted((*turn, cluster.received[*turn, "quote"]) for turn in calls)
     written = Counter(key for key in engine.written if f"/{RESULT_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
     return calls, sum("/early/" in key and "/at-" not in key for key in engine.written), cluster.crashes

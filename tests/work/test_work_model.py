@@ -34,8 +34,8 @@ from wetware.work.jobs import Jobs
 from wetware.work.node import (
     claimer,
     function_runner,
-    function_step,
-    function_step_records,
+    function_turn,
+    function_turn_records,
     job_runner,
     replica_runner,
     task_runner,
@@ -92,9 +92,9 @@ class Session:
         return BlobCid.of(b"state")
 
     async def run(self, source, *, values, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
-        if source == function_step.RESULT_SNIPPET:
+        if source == function_turn.RESULT_SNIPPET:
             return self.outcome
-        if source == function_step.CANCEL_SNIPPET:
+        if source == function_turn.CANCEL_SNIPPET:
             self.outcome = result(code=1, stderr=b"CancelledError")
         elif "1" in values.get("__answers", {}):
             self.outcome = result(values["__answers"]["1"])
@@ -162,8 +162,8 @@ class Work(RuleBasedStateMachine):
 
         modules = (
             function_runner,
-            function_step,
-            function_step_records,
+            function_turn,
+            function_turn_records,
             job_runner,
             replica_runner,
             task_runner,
@@ -174,8 +174,8 @@ class Work(RuleBasedStateMachine):
             self.patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
         self.patch.setattr(job_runner, "_run", run_job)
         self.patch.setattr(replica_runner, "ProgramSource", lambda content: content)
-        self.patch.setattr(function_step, "Session", Session)
-        self.patch.setattr(function_step, "AccountSpawner", lambda *_: None)
+        self.patch.setattr(function_turn, "Session", Session)
+        self.patch.setattr(function_turn, "AccountSpawner", lambda *_: None)
         self.patch.setattr(SecretStore, "_blobs_of", lambda *_: blobs)
         node = SimpleNamespace(spawn=spawn, must_reuse_workers=False)
         kinds = [

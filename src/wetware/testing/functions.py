@@ -20,7 +20,7 @@ from wetware.sandbox.result_values import plain_field
 from wetware.spawn.calls.received_values import received
 from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
-from wetware.work.node.function_step import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET
+from wetware.work.node.function_turn import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -78,7 +78,7 @@ async def store_answer(
         if wait is None and (as_person or not _is_possible_future_wait(function, int(number))):
             return False
         if shown is not None and wait is not None and wait[:2] != [shown.to, shown.what]:
-            return False  # a repeated step has replaced the question since it was listed
+            return False  # a repeated turn has replaced the question since it was listed
         if wait is not None and wait[0] and not as_person:
             raise LocalError(f"only {wait[0]} can answer this question, using `ww approve`")
         deadlines = None if wait is None else await _read_deadlines(store, name, function)
@@ -160,7 +160,7 @@ def _is_possible_future_wait(function: Function, number: int) -> bool:
     """Return True if the durable function may later wait for the answer with this sequence number."""
     if function.turn and not (function.runtime or function.holder or function.waits):
         return False  # format 4 has saved it, and has not recorded which waits are over
-    # While a step runs, the record may lack waits below those that it lists.
+    # While a turn runs, the record may lack waits below those that it lists.
     return (
         str(number) not in function.closed
         and function.waits < number <= function.last_wait + MAX_WAITS_ANSWERABLE_IN_ADVANCE

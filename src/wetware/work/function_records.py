@@ -284,7 +284,7 @@ class StoredFunction:
         delete = [f"{each}{name}" for each in (RESULT_PREFIX, STATE_PREFIX, FAILED_PREFIX)]
         if len(content) + len(history.content()) > MAX_TRANSACTION_BYTES * 0.9:
             history, runs = History(omitted=history.omitted + len(history.entries)), AttemptHistory()
-        else:  # these would block early answers until the first step, which deletes all others
+        else:  # these would block early answers until the first turn, which deletes all others
             answers = [item.key async for item in store.items(f"{ANSWER_PREFIX}{name}/")]
             delete += answers[: MAX_TRANSACTION_KEYS // 2]
         history = history.with_events(FunctionEvent(now, kind, f"with code {origin.code}"))
@@ -341,7 +341,7 @@ async def _read_existing(store: Store, name: str) -> StoredFunction:
 
 
 async def retry_function(store: Store, name: str, now: float) -> None:
-    """Put a failed function back as if its last step had been interrupted. `now` identifies the request."""
+    """Put a failed function back as if its last turn had been interrupted. `now` identifies the request."""
     event = FunctionEvent(now, "retried")
     while event not in (history := (stored := await _read_existing(store, name)).history).events:
         if problem := stored.why_not_retriable():

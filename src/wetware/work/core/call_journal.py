@@ -1,10 +1,10 @@
-"""The records of a durable function's journal: the outcome of each call in its current step. No I/O.
+"""The records of a durable function's journal: the outcome of each call in its current turn. No I/O.
 
     work/ACCOUNT/functions/reply/KEY/ID/CALL    a `JournalEntry`, a newline, and the `Reply` if it is small
 
 `CALL` is the name of a `CountedCall` (`call_keys.py`). Invariants:
 
-1. An entry belongs to one execution, and to the step that wrote it or a later one that continues its keys.
+1. An entry belongs to one execution, and to the turn that wrote it or a later one that continues its keys.
    It is void once a saved state has passed its call, although it is deleted only afterwards.
 2. An entry that is older than the function's record is void. `retry` creates that record again, so a retried
    function calls again, even if the failure could not delete the journal.
@@ -94,10 +94,10 @@ class JournalEntry(Record):
 
     Attributes:
         call, raised, at: see `CompletedCall`.
-        turn: the number of the step that made the call.
+        turn: the number of the turn that made the call.
         blob: the CID of the blob that has the `Reply`, if that is large.
         abandoned_after: if the function stopped waiting for the reply, as after a timeout, the seconds for
-            which its step had then run; else 0.
+            which its turn had then run; else 0.
         is_cleanup: whether the function had received its cancellation.
     """
 
@@ -111,7 +111,7 @@ class JournalEntry(Record):
 
     @classmethod
     def of(cls, item: Item, *, created: int, turns: range) -> JournalEntry | None:
-        """Decode a record's entry. Return None if it is damaged or void, or is not of one of these steps.
+        """Decode a record's entry. Return None if it is damaged or void, or is not of one of these turns.
 
         `created` is the revision at which the function's record was created.
         """

@@ -1,12 +1,12 @@
 """Gives the calls of a durable function or a job their idempotency keys. No I/O.
 
-    work/ACCOUNT/functions/early/KEY/ID/keys-T      the `CarriedKeys` with which step T starts
+    work/ACCOUNT/functions/early/KEY/ID/keys-T      the `CarriedKeys` with which turn T starts
 
-Keys normally start afresh with each step. But an interrupted attempt may have passed a timer without being
+Keys normally start afresh with each turn. But an interrupted attempt may have passed a timer without being
 suspended: the timer expired during a call. If the repeated attempt is suspended there, the calls after that
-timer belong to a later step, and must still get the same keys. Invariants:
+timer belong to a later turn, and must still get the same keys. Invariants:
 
-1. After an interrupted attempt, later steps continue its sequence of keys until they have waited for longer
+1. After an interrupted attempt, later turns continue its sequence of keys until they have waited for longer
    than that attempt can have lasted.
 2. No two different calls get the same key, because a sequence keeps its counts.
 
@@ -47,10 +47,10 @@ _COUNT: Final = struct.Struct(">8sI")
 
 @dataclass(frozen=True, slots=True)
 class CarriedKeys(Record):
-    """A sequence of keys that an earlier step has started.
+    """A sequence of keys that an earlier turn has started.
 
     Attributes:
-        step: the number of that step.
+        step: the number of that turn. Stored records have this name for it.
         seconds: how much longer an interrupted attempt may have run.
         counts: the start of each distinct call's first key, and how often that call was made.
     """
@@ -81,7 +81,7 @@ class WorkClaim(NamedTuple):
 
 
 def interrupted_seconds(runs: AttemptHistory) -> float:
-    """Return the longest time that an earlier attempt at the current step can have lasted; 0 if none."""
+    """Return the longest time that an earlier attempt at the current turn can have lasted; 0 if none."""
     longest = 0.0
     for later, attempt in pairwise(reversed(runs.attempts)):
         if not attempt[4]:
@@ -92,24 +92,24 @@ def interrupted_seconds(runs: AttemptHistory) -> float:
 
 
 class CallKeys:
-    """The keys of one attempt at a step.
+    """The keys of one attempt at a turn.
 
     Args:
         identity: the function's key, with its `answer_address_prefix` as the name.
-        step: the number of the step.
-        stored: the `CarriedKeys` that the previous step has left, if any.
+        turn: the number of the turn.
+        stored: the `CarriedKeys` that the previous turn has left, if any.
         interrupted: see `interrupted_seconds`.
     """
 
-    def __init__(self, identity: RecordKey, step: int, stored: bytes | None, interrupted: float) -> None:
-        self._identity, self._step, self._seconds = identity, step, interrupted
+    def __init__(self, identity: RecordKey, turn: int, stored: bytes | None, interrupted: float) -> None:
+        self._identity, self._turn, self._seconds = identity, turn, interrupted
         self._counts = Counter[bytes]()
         with ignoring_damage(struct.error):  # the account can write the record
             found = CarriedKeys.read(stored) if stored else None
-            if found is not None and 0 <= found.step < step and 0 < found.seconds < 1e11:
+            if found is not None and 0 <= found.step < turn and 0 < found.seconds < 1e11:
                 counts = found.counts[: MAX_CARRIED_CALLS * _COUNT.size]
                 self._counts.update(dict(_COUNT.iter_unpack(counts)))
-                self._step, self._seconds = found.step, max(found.seconds, interrupted)
+                self._turn, self._seconds = found.step, max(found.seconds, interrupted)
 
     @classmethod
     def of_job(cls, job: RecordKey, instance: str) -> CallKeys:
@@ -117,12 +117,12 @@ class CallKeys:
         return cls(job._replace(key=f"{job.key}/{instance!a:.100}"), 0, None, 0.0)
 
     @property
-    def step(self) -> int:
-        """The number of the step that has started this sequence."""
-        return self._step
+    def turn(self) -> int:
+        """The number of the turn that has started this sequence."""
+        return self._turn
 
     def key_for_retries(self, name: str, method: str, arguments: bytes, token: str) -> str:
-        """Return the key of all attempts of a `retrying` call, in any step. The guest chooses `token`."""
+        """Return the key of all attempts of a `retrying` call, in any turn. The guest chooses `token`."""
         return idempotency_key_of(self._identity, -1, name, method, arguments + token.encode(), 0)
 
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
@@ -138,7 +138,7 @@ class CallKeys:
 
     def next_call(self, name: str, method: str, arguments: bytes) -> CountedCall:
         """Like `next_key`, for a call that passes a journal."""
-        first = idempotency_key_of(self._identity, self._step, name, method, arguments, 0)
+        first = idempotency_key_of(self._identity, self._turn, name, method, arguments, 0)
         call = bytes.fromhex(first)[:8]
         if call not in self._counts and len(self._counts) >= MAX_COUNTED_CALLS:
             call = b""
@@ -146,11 +146,11 @@ class CallKeys:
         self._counts[call] += 1
         key = first
         if repeated:
-            key = idempotency_key_of(self._identity, self._step, name, method, arguments, repeated)
+            key = idempotency_key_of(self._identity, self._turn, name, method, arguments, repeated)
         return CountedCall(key, f"{key}-{call.hex()}-{repeated}")
 
     def carried_over(self, report: PendingWaitsReport, now: float) -> bytes | None:
-        """Return the record with which the next step continues these keys, or None if it starts afresh.
+        """Return the record with which the next turn continues these keys, or None if it starts afresh.
 
         Raises `LimitError` if it should continue them, but there are too many.
         """
@@ -166,4 +166,4 @@ class CallKeys:
             )
         counts = b"".join(_COUNT.pack(call, min(count, 0xFFFF_FFFF)) for call, count in self._counts.items())
         # An answer can end the wait early, and the rest of the timer is then waited for again.
-        return CarriedKeys(self._step, self._seconds - (0.0 if report.asks else wait), counts).content()
+        return CarriedKeys(self._turn, self._seconds - (0.0 if report.asks else wait), counts).content()

@@ -119,7 +119,7 @@ class History(Record):
         return replace(state, stdout=self.stdout or state.stdout, stderr=self.stderr or state.stderr)
 
     def with_events(self, *events: FunctionEvent) -> History:
-        """Append the events that a repeated step has not recorded yet, and drop the oldest ones."""
+        """Append the events that a repeated turn has not recorded yet, and drop the oldest ones."""
         entries = list(self.entries)
         for at, kind, text, *names in events:
             entry = [at, kind[:10], _shortened(text, MAX_TEXT_LENGTH), *map(_shortened, names)]

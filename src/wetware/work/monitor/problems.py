@@ -181,6 +181,6 @@ def _function_problems(group: WorkGroup) -> Iterator[Problem]:
 
 def _cannot_answer_warning(group: WorkGroup, wait: AwaitedAnswer) -> str:
     """Return the stored warning that a question's recipient may not answer it, or "" if there is none."""
-    # A function can ask several people, and each warning quotes one of them (`function_step.py`).
+    # A function can ask several people, and each warning quotes one of them (`function_turn.py`).
     warnings = group.warnings.get(wait.place.key, ())
     return next((each for each in warnings if f"account {wait.to[:100]!r}" in each), "")

@@ -72,7 +72,7 @@ class AccountSpawner(Spawner):
         if isinstance(saved, LoadedSession) and saved.state is not None:
             # Otherwise a loop that sleeps until a deadline from `time.monotonic` would hardly approach it.
             clock = saved.state.clock + int(self._suspended() * 1e9)
-            state = replace(saved.state, clock=clock, cpu_ns=0)  # the limit `cpu` applies to each step
+            state = replace(saved.state, clock=clock, cpu_ns=0)  # the limit `cpu` applies to each turn
             saved = LoadedSession(state, saved.limits, saved.blob, files_are_newer=saved.files_are_newer)
         return SimpleNamespace(state=state_of(self._store, saved))
 

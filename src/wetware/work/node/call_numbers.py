@@ -33,7 +33,7 @@ class CallNumbers:
         number: returns the key of a call from `name`, its method and the hash of its arguments.
         account: for a job or a turn, the account in whose turns arguments are hashed by their values. A
             function's are hashed as they were sent, which keeps the keys of stored functions.
-        journal: for a durable function, its step's journal, whose keys replace `number`.
+        journal: for a durable function, its turn's journal, whose keys replace `number`.
         variable: that function's name for the object.
     """
 

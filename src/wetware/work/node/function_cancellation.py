@@ -64,7 +64,7 @@ CATCH_UP_SNIPPET: Final = (
 
 
 class Phase(Enum):
-    """How far a step has got with a cancellation."""
+    """How far a turn has got with a cancellation."""
 
     RUNNING = auto()
     CATCHING_UP = auto()
@@ -74,11 +74,11 @@ class Phase(Enum):
 
 
 class Cancellation:
-    """The cancellation of one attempt at a step.
+    """The cancellation of one attempt at a turn.
 
     Args:
         journal: the attempt's journal.
-        interrupted_seconds: how long an earlier attempt at the step can have run; 0 if there was none.
+        interrupted_seconds: how long an earlier attempt at the turn can have run; 0 if there was none.
         grace_seconds: the time for cleanup.
 
     Attributes:
@@ -98,7 +98,7 @@ class Cancellation:
         self.network_gate = Membrane(self._check_request)
 
     @property
-    def is_repeated_step(self) -> bool:
+    def is_repeated_turn(self) -> bool:
         """Whether an earlier attempt may have had effects that the saved state does not know."""
         return bool(self._interrupted_seconds) or self._journal.is_behind
 
@@ -106,7 +106,7 @@ class Cancellation:
         """Return whether a cancelled function must catch up. `has_run` refers to this attempt."""
         if has_run:
             return self._journal.is_behind
-        return self.is_repeated_step and not self._journal.was_cancelled_at_start
+        return self.is_repeated_turn and not self._journal.was_cancelled_at_start
 
     def start_catching_up(self) -> None:
         """Hold all new calls and requests."""

@@ -27,11 +27,11 @@ SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/fu
 
 
 class Session:
-    """The interpreter of one step of a durable function. The function's runner saves and restarts it.
+    """The interpreter of one turn of a durable function. The function's runner saves and restarts it.
 
     Args:
         node, spec: See `Interpreter`.
-        start: The CID of the function's saved state; None for its first step.
+        start: The CID of the function's saved state; None for its first turn.
     """
 
     def __init__(self, node: Spawner, spec: InterpreterSpec, start: str | None = None) -> None:
@@ -43,7 +43,7 @@ class Session:
 
     async def __aenter__(self) -> Self:
         self._running, _ = await self._launcher.launch(Origin(self._start, takes_inputs=True))
-        self._running.is_ready = True  # a step's CPU time need not exclude the start, which saves a snippet
+        self._running.is_ready = True  # a turn's CPU time need not exclude the start, which saves a snippet
         return self
 
     async def __aexit__(self, *_error: object) -> None:

@@ -38,7 +38,7 @@ async def bind_function(
         return found.value if found else b""
 
     names: list[str] = []
-    with ignoring_damage():  # its step reports that
+    with ignoring_damage():  # its turn reports that
         names = writable_volumes(FunctionDefinition.read(await read(DEFINITION_PREFIX)).spec)
     if bindings is None or not names:
         return {}

@@ -47,7 +47,7 @@ def _job_run(instance: str) -> str:
 
 
 def function_claim(place: RecordKey, version: int, task: Function) -> WorkClaim:
-    """Return the claim of an attempt at a function's step. It is that of its `CallJournal`."""
+    """Return the claim of an attempt at a function's turn. It is that of its `CallJournal`."""
     return WorkClaim(place.sibling(ATTEMPTS_PREFIX), version, f"{task.instance_id}/{task.turn}")
 
 
@@ -85,7 +85,7 @@ async def _function_can_repeat(place: RecordKey, run: str, read: _Read) -> bool:
         return False
     if str(task.turn) == turn or running not in found:
         return True
-    # A later step may continue the keys of an interrupted one, or repeat a call of `retrying`.
+    # A later turn may continue the keys of an interrupted one, or repeat a call of `retrying`.
     carried = f"{place.sibling(EARLY_ANSWER_PREFIX)}/{instance}/{CARRIED_KEYS_PREFIX}{task.turn}"
     found, _ = await read([running, carried])
     return carried in found or found.get(running) != item

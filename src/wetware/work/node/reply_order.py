@@ -1,4 +1,4 @@
-"""Gives a repeated step its stored replies in the order in which the first attempt received them.
+"""Gives a repeated turn its stored replies in the order in which the first attempt received them.
 
 With `as_completed`, a race or a pool of tasks, that order decides the arguments of later calls.
 """

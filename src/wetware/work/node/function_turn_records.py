@@ -1,4 +1,4 @@
-"""Reads and writes the records of a durable function during one step; `function_step.py` runs its code."""
+"""Reads and writes the records of a durable function during one turn; `function_turn.py` runs its code."""
 
 from __future__ import annotations
 
@@ -62,12 +62,12 @@ if TYPE_CHECKING:
     from wetware.sandbox.tracing import TracedSpan
     from wetware.work.node.function_runner import FunctionRunner
 
-__all__ = ["StepRecords"]
+__all__ = ["TurnRecords"]
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class StepRecords:
+class TurnRecords:
     """The records of a function that this node has claimed, and the transactions that change them.
 
     Args:
@@ -77,7 +77,7 @@ class StepRecords:
         version: the version of that record.
 
     Attributes:
-        journal: the replies to the step's calls.
+        journal: the replies to the turn's calls.
     """
 
     def __init__(self, runner: FunctionRunner, place: RecordKey, task: Function, version: int) -> None:
@@ -96,7 +96,7 @@ class StepRecords:
         self._last_wait = task.waits
         self._history = History.of(None, started=task.started)
         self._history_key = place.sibling(HISTORY_PREFIX)
-        # The timers that expired in this step although the function could have been suspended for them.
+        # The timers that expired in this turn although the function could have been suspended for them.
         self._unsaved_timers_key = self._answer_key(f"{UNSAVED_TIMERS_PREFIX}{task.turn}", early=True)
         self._unsaved_timers = 0  # in this attempt
         self._earlier_unsaved_timers = 0  # in the attempt that got furthest
@@ -107,8 +107,8 @@ class StepRecords:
         self._delivered: set[int] = set()  # the numbers of the answers that this attempt has received
         self.journal = CallJournal(runner, place, task, self._fence, self._store_warning)
 
-    def _carried_keys_key(self, step: int) -> str:
-        return self._answer_key(f"{CARRIED_KEYS_PREFIX}{step}", early=True)
+    def _carried_keys_key(self, turn: int) -> str:
+        return self._answer_key(f"{CARRIED_KEYS_PREFIX}{turn}", early=True)
 
     def _must_end(self) -> bool:
         return self._runner.must_end(self._place, self._task)
@@ -152,7 +152,7 @@ class StepRecords:
     async def _store_warning(self, text: str) -> None:
         """Add a warning to the history, and write that now, because it matters most after a crash."""
         self._add_warning(text)
-        with contextlib.suppress(LimitError):  # the end of the step writes it too
+        with contextlib.suppress(LimitError):  # the end of the turn writes it too
             put = {self._history_key: self._history.content()}
             await self._claimer.write_records({self._attempts_key: self._fence}, put)
 
@@ -204,7 +204,7 @@ class StepRecords:
                 inherited.remove(key)
                 inherited.insert(
                     0, key
-                )  # it goes with the first write, or a repeated step would report again
+                )  # it goes with the first write, or a repeated turn would report again
                 break
         if not dropped:
             return {}
@@ -242,12 +242,12 @@ class StepRecords:
         self._history = self._history.with_events(FunctionEvent(at, "answer", text, person, account))
         return at if given_at else 0.0
 
-    def _history_after_step(
+    def _history_after_turn(
         self, outcome: str, *, with_output: bool = False, keeps_journal: bool = False
     ) -> History:
-        """Return the history with the end of this step, and with its output if no other record gets that.
+        """Return the history with the end of this turn, and with its output if no other record gets that.
 
-        With `keeps_journal`, a later attempt or step may still use the stored replies that this one has not.
+        With `keeps_journal`, a later attempt or turn may still use the stored replies that this one has not.
         """
         warnings = [] if keeps_journal else self._describe_unused_replies()
         event = FunctionEvent(time.time(), "turn", f"turn {self._task.turn + 1}: {outcome}")
@@ -259,7 +259,7 @@ class StepRecords:
     async def _confirm_unsaved_progress(self, *, timer_expired: bool) -> bool:
         """Prepare to continue after a wait without a new saved state. Return False if the claim is lost.
 
-        Idempotency keys include the step number, so no later attempt may be suspended for this wait. A later
+        Idempotency keys include the turn number, so no later attempt may be suspended for this wait. A later
         attempt finds a stored answer by itself, but its timers start again, so expired timers are counted.
         """
         self._unsaved_timers += timer_expired
@@ -316,7 +316,7 @@ class StepRecords:
         elif self._deadlines.at:  # even if this node's watch has not seen them yet
             used.insert(0, self._deadlines_key)
         used = [key for key in dict.fromkeys(used) if key not in put]
-        put[self._history_key] = self._history_after_step(
+        put[self._history_key] = self._history_after_turn(
             " at ".join(["suspended", *report.lines[:1]]), keeps_journal=carried is not None
         ).content()
         try:
@@ -377,7 +377,7 @@ class StepRecords:
         stored = await StoredFunction.read(store, place.key)
         if stored is None or stored.versions[f"{FUNCTION_PREFIX}{place.key}"] != self._version:
             return True
-        history = self._history_after_step("continued as new", with_output=True)
+        history = self._history_after_turn("continued as new", with_output=True)
         history = replace(history, stderr=history.stderr + self._unused_replies_output())
         runs = end_attempt(self._runs, "", time.time())
         self._runner.ending.add(place)
@@ -386,11 +386,11 @@ class StepRecords:
         return await stored.start_successor(store, time.time(), history, runs, arguments, more)
 
     async def _hand_over(self) -> None:
-        """Store the output of a step that this node's shutdown has ended, and let another node repeat it."""
-        # The attempt does not count, but a first step must keep its `has_run`, or it would get no cleanup.
+        """Store the output of a turn that this node's shutdown has ended, and let another node repeat it."""
+        # The attempt does not count, but a first turn must keep its `has_run`, or it would get no cleanup.
         begun = max(self._task.begun - 1, 0 if self._task.turn else 1)
         task = replace(self._task, begun=begun, holder=0, fence=0, stays=[])
-        history = self._history_after_step(str(Shutdown()), with_output=True, keeps_journal=True)
+        history = self._history_after_turn(str(Shutdown()), with_output=True, keeps_journal=True)
         put = {
             str(self._place): task.content(),
             self._attempts_key: end_attempt(self._runs, str(Shutdown()), time.time()).content(),
@@ -441,7 +441,7 @@ class StepRecords:
         # `results` expects the attempts to precede the result.
         put = {self._attempts_key: runs.content()}
         history = replace(
-            self._history_after_step(error or "returned", keeps_journal=not is_at_end), ended=time.time()
+            self._history_after_turn(error or "returned", keeps_journal=not is_at_end), ended=time.time()
         )
         put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, history.ended).content()
         kept = {self._history_key: history.content()}

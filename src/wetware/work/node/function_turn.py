@@ -1,6 +1,6 @@
-"""Runs a durable function from its saved state until it is suspended again or returns (one *step*).
+"""Runs a durable function from its saved state until it is suspended again or returns (one *turn*).
 
-`work/core/functions.py` defines what a step commits.
+`work/core/functions.py` defines what a turn commits.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ from wetware.work.node.attempts import (
 )
 from wetware.work.node.function_cancellation import CATCH_UP_SNIPPET, Cancellation, Phase
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
-from wetware.work.node.function_step_records import StepRecords
 from wetware.work.node.function_tracebacks import with_user_frames
+from wetware.work.node.function_turn_records import TurnRecords
 from wetware.work.node.function_volumes import bind_function
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.repeatable_calls import function_claim
@@ -70,7 +70,7 @@ if TYPE_CHECKING:
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.names import AccountSession
 
-__all__ = ["FunctionExecutionStep"]
+__all__ = ["FunctionTurn"]
 
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
@@ -92,13 +92,13 @@ _PASSED_WITHOUT_SAVING: Final = "an interrupted attempt at this turn could not b
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class FunctionExecutionStep(StepRecords):
-    """An execution step of a durable function, from resuming until it is suspended or returns."""
+class FunctionTurn(TurnRecords):
+    """One turn of a durable function, from resuming until it is suspended or returns."""
 
     _cancellation: Cancellation
     _spawner: AccountSpawner
     _checkpoint_problem = ""  # why the requested checkpoint was not saved, until the function has been told
-    _has_failed_to_save = False  # the history gets one warning for each step
+    _has_failed_to_save = False  # the history gets one warning for each turn
     _next_reply_time: float | None = None  # the journal's, at the start of the previous snippet
     _holds_timers_until = 0.0  # by the clock of the event loop
 
@@ -111,11 +111,11 @@ class FunctionExecutionStep(StepRecords):
         with task_span(self._place, self._runs) as traced:
             self._traced = traced
             try:
-                await self._run_step()
+                await self._run_turn()
             finally:
                 self._traced = None  # `end` may still be called, after the span has ended
 
-    async def _run_step(self) -> None:
+    async def _run_turn(self) -> None:
         if not await self._delete_inherited_messages():
             return
         if not self._unclaimed_task.has_run and self._must_end():
@@ -161,7 +161,7 @@ class FunctionExecutionStep(StepRecords):
             await self._hand_over()
 
     async def _hand_over_after_calls(self) -> None:
-        """Give up a step whose call this stopping node will not send, once its other calls are stored.
+        """Give up a turn whose call this stopping node will not send, once its other calls are stored.
 
         If the function kept running, its timeouts would expire, and it would take the stop for a failure.
         """
@@ -188,7 +188,7 @@ class FunctionExecutionStep(StepRecords):
         spec = await resolve_spec(
             node, given, FunctionSpec, self._keys.next_key, repeats=True, journal=self.journal, claim=claim
         )
-        if given.get("network") and self._cancellation.is_repeated_step:
+        if given.get("network") and self._cancellation.is_repeated_turn:
             held = spec["capabilities"]
             for name in held.keys() & NETWORK_GRANT_NAMES:
                 held[name] = self._cancellation.network_gate.wrap(held[name])
@@ -267,7 +267,7 @@ class FunctionExecutionStep(StepRecords):
                     f"the function's open questions exceed {MAX_TRANSACTION_BYTES // 2} bytes: shorten them"
                 )
             self._note_questions(task)
-            # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated step asks in its place.
+            # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated turn asks in its place.
             if (changed := self._task.changed_questions(report)) and not await self._write_function_record(
                 replace(task, fence=self._fence),
                 report,
@@ -276,9 +276,9 @@ class FunctionExecutionStep(StepRecords):
                 return
             if self._must_end():
                 await self._continue_cancellation(report, task)
-            # Answers that have already arrived belong to this step. Otherwise a repeated step could stop
+            # Answers that have already arrived belong to this turn. Otherwise a repeated turn could stop
             # earlier than its first attempt did, and make the same calls again with the idempotency keys of
-            # the next step.
+            # the next turn.
             elif self._runner.has_answer(self._place, task):
                 if not await self._confirm_unsaved_progress(timer_expired=False):
                     return
