@@ -14,6 +14,8 @@ from wetware.process.reasons import (
     NodeLost,
     Shutdown,
     Trapped,
+    deadline_reached,
+    is_deadline,
 )
 
 # Every exit reason, with its wait code and exit status.
@@ -42,6 +44,20 @@ def test_reason_has_the_expected_wait_code_and_exit_status(reason, wait, status)
     assert reason.exit_status == status
     assert 0 <= reason.wait_code < 2**32
     assert 0 <= reason.exit_status < 256
+
+
+def test_deadline_has_the_form_that_peers_and_stored_records_know():
+    reason = deadline_reached(2)
+    assert reason.to_dict() == {"kind": "limit", "which": "deadline", "used": 2, "allowed": 2, "then": ""}
+    assert str(reason) == "reached its deadline limit of 2.0 s"
+    assert deadline_reached() == Limit("deadline")
+
+
+def test_only_a_deadline_is_recognised_as_one():
+    assert [reason for reason, _, _ in CODES if is_deadline(reason)] == [Limit("deadline", 2.5, 2)]
+    assert is_deadline(deadline_reached())
+    assert not is_deadline(Trapped("deadline"))
+    assert not is_deadline(None)
 
 
 def test_every_exit_reason_is_in_the_table_of_codes():

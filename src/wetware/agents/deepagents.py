@@ -16,7 +16,7 @@ from wetware.agents.async_session import DEFAULT_IDLE_SECONDS
 from wetware.agents.frameworks import requires_extra
 from wetware.agents.session import Session
 from wetware.errors import LimitError
-from wetware.process.reasons import Limit
+from wetware.process.reasons import Limit, is_deadline
 from wetware.wasm.limits import Limits
 
 with requires_extra("deepagents"):
@@ -187,5 +187,5 @@ def _response(result: Result, output: str) -> ExecuteResponse:
     if result.exit_code is not None:
         return ExecuteResponse(output, result.exit_code)
     limit = result.reason.which if isinstance(result.reason, Limit) else ""
-    code = _TIMED_OUT if limit == "deadline" else _KILLED
+    code = _TIMED_OUT if is_deadline(result.reason) else _KILLED
     return ExecuteResponse(f"{output}\nThe command {result.reason}.", code, truncated=limit == "output")

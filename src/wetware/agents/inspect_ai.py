@@ -15,7 +15,7 @@ from wetware.agents.frameworks import requires_extra
 from wetware.base.uninterrupted import shield
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
-from wetware.process.reasons import Limit
+from wetware.process.reasons import Limit, is_deadline
 from wetware.sandbox.session_defaults import DEFAULT_ISOLATION
 from wetware.spawn.spec import IsolationMode
 
@@ -132,10 +132,9 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
         if result.exit_code is not None:
             return ExecResult(result.ok, result.exit_code, result.stdout, result.stderr)
         why = f"the command {result.reason}"
-        limit = result.reason.which if isinstance(result.reason, Limit) else ""
-        if limit == "deadline":
+        if is_deadline(result.reason):
             raise SandboxTimeoutError(why, result.stdout + result.stderr or None, reason="command")
-        if limit == "output":
+        if isinstance(result.reason, Limit) and result.reason.which == "output":
             raise OutputLimitExceededError(
                 SandboxEnvironmentLimits.MAX_EXEC_OUTPUT_SIZE_STR, result.stdout + result.stderr
             )

@@ -19,6 +19,7 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from wetware.gateway.caller import caller_of
 from wetware.gateway.errors import HttpError
 from wetware.gateway.run_queue import run_when_possible
+from wetware.process.reasons import DEADLINE
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterator
@@ -130,7 +131,7 @@ def _parse(body: bytes, max_body: int) -> RunCodeRequest:
 
 def _reply(run: RunOutcome, lacks_files: bool) -> dict[str, object]:
     """Return the response without the output and the files. Its last field is `run_result`."""
-    timed_out, code = run["limit"] in ("deadline", "cpu"), run["exit_code"]
+    timed_out, code = run["limit"] in (DEADLINE, "cpu"), run["exit_code"]
     notes = []
     if code is None:
         notes = [run["reason"], *(["a stopped run returns no files"] if lacks_files else [])]

@@ -41,7 +41,7 @@ from wetware.process.instructions import (
     Stop,
     Suspend,
 )
-from wetware.process.reasons import Exited, ExitReason, Limit
+from wetware.process.reasons import Exited, ExitReason, Limit, deadline_reached
 from wetware.process.states import PAUSED, Activity, DisplayState
 from wetware.process.stimuli import (
     Kill,
@@ -553,7 +553,7 @@ class Executor:
         allowed = fiber.limits.deadline
         is_extended = fiber.deadline is not None and fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)
         if allowed is not None and time.time() - entry.created > allowed and not is_extended:
-            reason = Limit("deadline", allowed, allowed)
+            reason = deadline_reached(allowed)
         self._on_end(fiber, entry.cause or reason)
 
     # --- queries ---

@@ -12,7 +12,7 @@ import contextlib
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.membrane import deciding
-from wetware.process.reasons import DEADLINE, NODE_CPU, Limit
+from wetware.process.reasons import NODE_CPU, Limit, deadline_reached
 from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class RunClock:
         if self._on_sample is not None:
             self._on_sample(left)
         if left <= 0:
-            self._on_expiry(Limit(DEADLINE, self._seconds, self._seconds))
+            self._on_expiry(deadline_reached(self._seconds))
         elif elapsed >= elapsed_cap(self._seconds):
             self._on_expiry(self.verdict())
         else:
@@ -93,7 +93,7 @@ class RunClock:
         """Return the reason for a run that has reached a time limit: its own, or a cap on elapsed time."""
         had = self._process.cpu_and_memory()[0] - self._cpu_before + self._asleep + self._interval
         is_starved = had < _FAIR_SHARE * self._seconds
-        return Limit(NODE_CPU) if is_starved else Limit(DEADLINE, self._seconds, self._seconds)
+        return Limit(NODE_CPU) if is_starved else deadline_reached(self._seconds)
 
     def close(self) -> None:
         """Stop the clock."""

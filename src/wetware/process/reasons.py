@@ -24,7 +24,7 @@ reason                          `wait`        `ww run` exits with
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeAlias
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, TypeAlias, TypeGuard
 
 from wetware.base.limit_table import LIMITS
 from wetware.base.records import record
@@ -47,6 +47,8 @@ __all__ = [
     "Shutdown",
     "Trapped",
     "amount",
+    "deadline_reached",
+    "is_deadline",
     "with_backtrace",
 ]
 
@@ -263,12 +265,12 @@ class Limit(_Reason):
     @property
     def wait_code(self) -> int:
         """The value that `wait` returns: 0xefffffff for the deadline, and 0xcfffffff for any other limit."""
-        return 0xEFFF_FFFF if self.which == DEADLINE else 0xCFFF_FFFF
+        return 0xEFFF_FFFF if is_deadline(self) else 0xCFFF_FFFF
 
     @property
     def exit_status(self) -> int:
         """The exit status: 124 for the deadline (like the `timeout` command), or 125 for any other limit."""
-        return 124 if self.which == DEADLINE else 125
+        return 124 if is_deadline(self) else 125
 
     def __str__(self) -> str:
         if self.which == NODE_CPU:
@@ -291,6 +293,16 @@ class Limit(_Reason):
             "then": self.then,
             **({"backtrace": [*self.backtrace]} if self.backtrace else {}),
         }
+
+
+def deadline_reached(seconds: float | None = None) -> Limit:
+    """Return the reason for a process, a step or a command that has used all of its `seconds`, if known."""
+    return Limit(DEADLINE, seconds, seconds)
+
+
+def is_deadline(reason: ExitReason | None) -> TypeGuard[Limit]:
+    """Return whether a reason is a deadline of any length, also one from another node or a stored record."""
+    return isinstance(reason, Limit) and reason.which == DEADLINE
 
 
 @record(frozen=True, slots=True)

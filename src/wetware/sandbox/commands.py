@@ -25,7 +25,7 @@ from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.capnp.client import release
 from wetware.errors import BrokenError, LocalError, NodeStoppingError, WetwareError
 from wetware.host.run_clock import elapsed_cap
-from wetware.process.reasons import NODE_CPU, Exited, Limit
+from wetware.process.reasons import NODE_CPU, Exited, Limit, deadline_reached
 from wetware.sandbox.connection import SandboxEndedError, encoded, os_error
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import apply_output_limit, as_bytes
@@ -294,7 +294,7 @@ class Commands:
         used: float,
     ) -> ExitReason:
         seconds, max_cpu = meter.seconds if asked is None else asked, meter.limits.cpu
-        expiries = [Limit("deadline", seconds, seconds)]
+        expiries = [deadline_reached(seconds)]
         command, watch, limit = None, None, None
         try:
             if self._starts_may_queue:  # that wait is not the command's time

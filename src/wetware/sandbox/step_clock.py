@@ -10,7 +10,7 @@ from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.membrane import deciding
 from wetware.errors import WetwareError
 from wetware.host.run_clock import elapsed_cap
-from wetware.process.reasons import DEADLINE, NODE_CPU, Limit
+from wetware.process.reasons import NODE_CPU, Limit, deadline_reached
 from wetware.sandbox.step_limits import expire
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ async def remote_time(sandbox: Callable[[], Client], seconds: float, granted: It
         # The node cannot see this program's leashes, so it has counted the waits for their approval.
         waited = sum(each.seconds for each in approvals) - before
         seconds = waited and max(waited, _HEAD_START_SECONDS)
-    return Limit(DEADLINE)
+    return deadline_reached()
 
 
 async def _starves(sandbox: Callable[[], Client], seconds: float) -> bool:

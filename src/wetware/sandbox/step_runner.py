@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from wetware.base.steps import in_steps
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import WetwareError
-from wetware.process.reasons import RESTART, Exited, Killed, Limit
+from wetware.process.reasons import RESTART, Exited, Killed, Limit, deadline_reached
 from wetware.process.stimuli import Kill
 from wetware.sandbox.replies import (
     encode_request,
@@ -196,7 +196,7 @@ class StepRunner:
     ) -> tuple[dict[str, object] | None, Limit | None]:
         """Return the reply, or the limit for which to interrupt the snippet; neither after an exit."""
         streams = self.streams
-        expiries = [Limit("deadline", seconds, seconds)]
+        expiries = [deadline_reached(seconds)]
         watch: CpuWatch | None = None
         try:
             async with self.meter.time_limit(seconds, expiries.append) as limit:

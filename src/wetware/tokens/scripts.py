@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.limit_table import DEFAULTS, parse_limits, resolve
 from wetware.errors import LocalError
 from wetware.host.run_clock import RunClock, elapsed_cap
-from wetware.process.reasons import DEADLINE, Limit
+from wetware.process.reasons import Limit, is_deadline
 from wetware.process.stimuli import Kill
 from wetware.sandbox.agent_limits import AGENT_LIMITS
 from wetware.sandbox.result import replaced
@@ -90,7 +90,7 @@ async def run_on_clock(
         for clock in clocks:
             clock.close()
     for clock in clocks:
-        if isinstance(result.reason, Limit) and result.reason.which == DEADLINE:
+        if is_deadline(result.reason):
             verdict = clock.verdict()
             reason = Limit(verdict.which, verdict.used, verdict.allowed, backtrace=result.reason.backtrace)
             result = replaced(result, reason=reason)

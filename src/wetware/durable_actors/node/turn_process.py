@@ -27,7 +27,7 @@ from wetware.durable_actors.core.turn import Origin, Outcome, Outgoing, failure
 from wetware.durable_actors.granted import ActorGrant, DurableCalls, GrantedActor
 from wetware.durable_actors.wire import check_method, read_reply
 from wetware.errors import BrokenError, LocalError, WetwareError
-from wetware.process.reasons import Exited, Limit, Trapped
+from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
 from wetware.work.core.call_keys import CallKeys
 from wetware.work.core.records import RecordKey
@@ -45,7 +45,7 @@ __all__ = ["ClassRights", "Launched", "Turn", "TurnCalls", "TurnProcess", "WornO
 
 _REASON_SECONDS: Final = 2.0
 """How long after a failed call a process may take to end by itself."""
-_LIFETIME_LIMITS: Final = frozenset({"cpu", "deadline", "output"})
+_LIFETIME_LIMITS: Final = frozenset({"cpu", DEADLINE, "output"})
 """What earlier turns have used up too."""
 
 

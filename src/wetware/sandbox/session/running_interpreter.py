@@ -19,7 +19,7 @@ from wetware.base.guest_protocol.installation import mentions_pip
 from wetware.base.steps import QUEUES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, SandboxBusyError, WetwareError
-from wetware.process.reasons import NODE_CPU, Limit
+from wetware.process.reasons import DEADLINE, NODE_CPU, Limit
 from wetware.sandbox import old_guests
 from wetware.sandbox.core.lifecycle import BUSY_WAIT_SECONDS, END_SECONDS
 from wetware.sandbox.core.losses import Loss, LossKind
@@ -281,7 +281,7 @@ class RunningInterpreter:
         if startup is not None:
             if on_output is not None and (startup.stdout_bytes or startup.stderr_bytes):
                 on_output(startup.stdout + startup.stderr)
-            is_late = isinstance(startup.reason, Limit) and startup.reason.which in ("deadline", NODE_CPU)
+            is_late = isinstance(startup.reason, Limit) and startup.reason.which in (DEADLINE, NODE_CPU)
             if is_late or (self.steps.ended is not None and not startup.ok):
                 return startup
         result = await self.steps.run_snippet(message, seconds, on_output)

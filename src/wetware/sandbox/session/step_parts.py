@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import BrokenError, SandboxBusyError, WetwareError
-from wetware.process.reasons import Limit
+from wetware.process.reasons import deadline_reached, is_deadline
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import UnreadFiles, unread_files
 from wetware.sandbox.run import apply_output_limit
@@ -94,8 +94,8 @@ async def finish_step(
             part = await running.run(rest, max(left, _MIN_SECONDS), stream, result.cpu)
         left -= running.steps.meter.counted_seconds(part.seconds, part.cpu - result.cpu)
         result = replaced(joined(result, part, meter.max_output), seconds=time.monotonic() - begun)
-        if isinstance(part.reason, Limit) and part.reason.which == "deadline" and running.steps.ended is None:
-            result = replaced(result, reason=Limit("deadline", allowed, allowed))
+        if is_deadline(part.reason) and running.steps.ended is None:
+            result = replaced(result, reason=deadline_reached(allowed))
         if not _is_paused(running, result):
             break
     return running, result

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
-from wetware.process.reasons import ExitReason, Limit, Trapped
+from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
@@ -365,7 +365,7 @@ class IsolatedGuest:
         if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
             self._call_later("deadline", left, self._enforce_deadline)
             return
-        self.end(Limit("deadline", self.limits.deadline, self.limits.deadline))
+        self.end(deadline_reached(self.limits.deadline))
 
     def run_in_worker(self, worker: Worker) -> None:
         """Run the guest in a worker."""
@@ -776,7 +776,7 @@ def _crash_reason(status: int | None, limits: Limits) -> ExitReason:
     if status == -signal.SIGXCPU:
         return Limit("cpu", None, limits.cpu)
     if status == -signal.SIGALRM and limits.deadline is not None:
-        return Limit("deadline", limits.deadline, limits.deadline)
+        return deadline_reached(limits.deadline)
     if status < 0:
         name = signal.Signals(-status).name if -status in set(signal.Signals) else f"signal {-status}"
         return Trapped(f"its worker was ended by {name}")

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
-from wetware.process.reasons import ExitReason, Limit, Trapped
+from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
 from wetware.process.states import Activity
 from wetware.wasm.memory.node_memory import NodeMemory
 from wetware.wasm.runtime.engine import Engine
@@ -229,7 +229,7 @@ class Scheduler:
         if fiber.deadline is not None and (left := fiber.deadline.seconds_left(cpu)):
             self.clock.set_fiber_deadline(fiber, time.monotonic_ns() + int(left * 1e9))
             return
-        self.end(fiber, Limit("deadline", fiber.limits.deadline, fiber.limits.deadline))
+        self.end(fiber, deadline_reached(fiber.limits.deadline))
 
     def activity(self, fiber: Fiber) -> Activity:
         """Return a live fiber's activity, for process listings."""
