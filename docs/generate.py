@@ -16,6 +16,7 @@ import click
 
 from wetware.cli.app import HELP_SECTIONS, app
 from wetware.cli.apply.application_file import OTHER_KEYS, options_by_key
+from wetware.spawn.options import OPTIONS, Kind
 from wetware.tokens.templates import TEMPLATE_KEYS
 
 if TYPE_CHECKING:
@@ -67,7 +68,7 @@ MEANINGS: Final = {
     "values": "Variables that the code starts with, as a table.",
     "where": 'The conditions that a node must meet, as a list such as `["gpu=yes"]`.',
 }
-"""The keys that no command has as an option."""
+"""The keys that no command has as an option, unless their description for Python also fits a file."""
 TABLES: Final = {
     "service": ("service.NAME", "ww service run"),
     "queue": ("queue.NAME", "ww job use"),
@@ -193,7 +194,10 @@ def command_line() -> Iterator[str]:
 
 def keys(names: Iterable[str]) -> list[str]:
     """Return the list items that describe keys of `MEANINGS`."""
-    return [wrapped(f"`{name}`: {MEANINGS[name]}", "- ") for name in names]
+    return [
+        wrapped(f"`{name}`: {MEANINGS.get(name) or OPTIONS[name].as_for(Kind.QUEUE).doc}", "- ")
+        for name in names
+    ]
 
 
 def program_first(names: Iterable[str]) -> list[str]:

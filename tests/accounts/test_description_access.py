@@ -13,6 +13,7 @@ from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.process.description import RelatedProcess
 from wetware.schema.core_capnp import Executor
 from wetware.services.http.capability import Http
+from wetware.spawn.options import changed
 
 ACCOUNTS = {
     "ada": TENANT,
@@ -137,7 +138,7 @@ async def test_description_hides_the_processes_and_stores_of_other_accounts(clus
     )
     hers, his = await ada.node.spawn(SLEEPER), await bob.node.spawn(SLEEPER, name="his secret")
     local = cluster.nodes[0].guests.executor.find(hers.pid)
-    local.granted["cap_store"] = lent.narrowed("his secret/")
+    local.granted = changed(local.granted, cap_store=lent.narrowed("his secret/"))
     await local.link(cluster.nodes[0].guests.executor.find(his.pid))
     described = await hers.describe()
     assert described.links == (RelatedProcess(note="a process of another account"),)

@@ -11,6 +11,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
 from wetware.sandbox.agent_limits import AGENT_LIMITS, with_agent_defaults
+from wetware.spawn.options import Options
 from wetware.tokens.templates import BUILT_IN_TEMPLATE, Template
 
 pytestmark = OTHER_MODE_NIGHTLY
@@ -40,16 +41,16 @@ def test_only_limits_that_were_not_given_are_raised_or_lowered(saved, given, cei
 
 
 def test_only_the_default_deadline_of_a_single_run_is_lowered():
-    assert limits_of_single_run({}).deadline == 300
-    assert limits_of_single_run({}, 20).deadline == 20
-    assert limits_of_single_run({"step_limits": {"deadline": 60}}, 20).deadline == 60
-    assert limits_of_single_run({"limits": {"deadline": 900}}).deadline == 900
-    assert limits_of_single_run({"limits": {"deadline": 900}, "step_limits": {}}).deadline == 300
+    assert limits_of_single_run(Options()).deadline == 300
+    assert limits_of_single_run(Options(), 20).deadline == 20
+    assert limits_of_single_run(Options(step_limits={"deadline": 60}), 20).deadline == 60
+    assert limits_of_single_run(Options(limits={"deadline": 900})).deadline == 900
+    assert limits_of_single_run(Options(limits={"deadline": 900}, step_limits={})).deadline == 300
 
 
 def test_a_template_keeps_the_limits_that_it_names():
     def limits(table, **allowed):
-        return three(Limits.of(Template.parse(table).with_defaults(Limits(**allowed)).sandbox_spec["limits"]))
+        return three(Limits.of(Template.parse(table).with_defaults(Limits(**allowed)).sandbox.limits))
 
     assert limits(BUILT_IN_TEMPLATE) == (256 * MIB, 1024 * MIB, 64)
     assert limits(BUILT_IN_TEMPLATE, memory="8GiB", descriptors=999) == (2048 * MIB, 1024 * MIB, 256)

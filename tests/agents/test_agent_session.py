@@ -9,6 +9,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY, SHARED_TOO
 
 from wetware.agents.options import describe_sandbox, limits_of_single_run
 from wetware.agents.session import Session, format_result
+from wetware.spawn.options import Options
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 
@@ -94,8 +95,8 @@ def test_setup_does_not_swallow_the_notice_of_a_restart():
 
 
 def test_budget_of_a_session_does_not_lengthen_a_single_step():
-    assert limits_of_single_run({"limits": {"deadline": "2h"}, "step_limits": {}}).deadline == 300
-    assert limits_of_single_run({"limits": {"deadline": 5}, "step_limits": {}}).deadline == 5
+    assert limits_of_single_run(Options(limits={"deadline": "2h"}, step_limits={})).deadline == 300
+    assert limits_of_single_run(Options(limits={"deadline": 5}, step_limits={})).deadline == 5
 
 
 def test_attachments_beyond_the_limit_are_counted(monkeypatch):
@@ -127,6 +128,6 @@ def test_failed_setup_is_reported_in_the_next_step_only():
 
 
 def test_description_offers_no_package_that_cannot_be_installed():
-    assert "can add only tabulate." in describe_sandbox({"installable": ["PyArrow>=1", "tabulate"]})
-    assert "cannot add packages" in describe_sandbox({"installable": ["torch"]})
-    assert "can add any package" in describe_sandbox({"installable": ["*"]})
+    assert "can add only tabulate." in describe_sandbox(Options(installable=["PyArrow>=1", "tabulate"]))
+    assert "cannot add packages" in describe_sandbox(Options(installable=["torch"]))
+    assert "can add any package" in describe_sandbox(Options(installable=["*"]))

@@ -16,9 +16,8 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.host import executor_capability
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Exited, Killed, Limit, NodeLost
-from wetware.schema.core_capnp import Session, SpawnRequest
-from wetware.spawn import wire
-from wetware.spawn.spec import SpawnSpec
+from wetware.schema.core_capnp import Session
+from wetware.spawn.options import Options
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.runtime.engine import wat_to_wasm
@@ -216,15 +215,6 @@ async def test_limits_above_the_node_maximum_are_refused(there):
     assert await process.monitor() == Limit("deadline", 0.01, 0.01)
 
 
-def test_every_spawn_argument_has_a_wire_field():
-    """An argument without a special encoding in `spawn/wire.py` is sent in the field of the same name."""
-    assert [
-        name
-        for name in SpawnSpec.__annotations__.keys() - wire._TRANSLATED_ARGUMENTS
-        if not hasattr(SpawnRequest, name)
-    ] == []
-
-
 # --- the program ---
 async def test_uploaded_program_can_be_spawned_by_cid(there, here):
     cid = (await there.spawn(EXIT_7)).cid
@@ -343,10 +333,10 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
 
 async def test_result_of_a_short_program_is_returned_in_the_response_to_spawn(there, here, monkeypatch):
     monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", WAIT_SECONDS)
-    ended = await there.spawn_run(EXIT_7, stdout="pipe")
+    ended = await there.spawn_run(EXIT_7, Options(stdout="pipe"))
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
     monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", 0.0)
-    process = await there.spawn_run(SLEEP)
+    process = await there.spawn_run(SLEEP, Options())
     await process.kill()
     assert await process.monitor() == Killed()
 
@@ -359,7 +349,7 @@ async def test_run_cancelled_during_startup_leaves_no_process(there, here, monke
         return False
 
     monkeypatch.setattr(executor_capability, "_wait_for_quick_exit", not_soon)
-    starting = asyncio.ensure_future(there.spawn_run(SLEEP))
+    starting = asyncio.ensure_future(there.spawn_run(SLEEP, Options()))
     await until(here.ps)
     starting.cancel()
     with pytest.raises(asyncio.CancelledError):

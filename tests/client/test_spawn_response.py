@@ -5,6 +5,7 @@ from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
 from wetware.host.process_capability import ProcessFacade
 from wetware.process.reasons import Killed
+from wetware.spawn.options import Options
 
 
 @pytest.fixture
@@ -43,6 +44,6 @@ async def test_monitoring_makes_no_rpc_call_if_the_process_exited_before_the_spa
 
     monkeypatch.setattr("wetware.host.executor_capability._wait_for_quick_exit", end_first)
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
-        process = await (await cluster.login("ada")).node.spawn_run(SLEEPER)
+        process = await (await cluster.login("ada")).node.spawn_run(SLEEPER, Options())
         assert process.reason is None
         assert (await process.monitor(), process.reason, calls) == (Killed(), Killed(), [])

@@ -26,6 +26,7 @@ from wetware.kv.core import keyspace
 from wetware.process.reasons import Limit
 from wetware.schema.accounts_capnp import Accounts
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.options import changed
 
 pytestmark = PYTHON_GUESTS
 PATIENCE = 200
@@ -434,11 +435,12 @@ async def test_description_hides_a_key_that_another_account_has_lent(cluster):
 
     def holders():
         processes = [node.guests.executor.find(row.pid) for row in node.ps()]
-        return [each for each in processes if "cart" in (each.granted.get("capabilities") or {})]
+        return [each for each in processes if "cart" in (each.granted.capabilities or {})]
 
     (his,) = await until(holders)
     hers = await (await eve.reached()).spawn(SLEEPER)
-    node.guests.executor.find(hers.pid).granted["capabilities"] = his.granted["capabilities"]
+    process = node.guests.executor.find(hers.pid)
+    process.granted = changed(process.granted, capabilities=his.granted.capabilities)
     assert "his secret" not in repr(await hers.describe())
     assert "Cart/his secret" in repr(await (await (await bob.reached()).find(his.pid)).describe())
 

@@ -525,6 +525,7 @@ class Numbered:
         (Account, {"name": "a/b"}, "invalid class name"),
         (Account, {"replicas": 0}, "invalid number of replicas"),
         (Account, {"turn_timeout": "1h"}, "invalid turn_timeout"),
+        (Account, {"imports": "decimal"}, "invalid imports"),
         (Account, {"network": True}, "needs a cluster for network"),
         (Account, {"capabilities": {"shop": "cluster/shop"}}, "needs a cluster for the name"),
     ],
@@ -532,6 +533,21 @@ class Numbered:
 async def test_register_refuses_what_would_be_lost_or_ignored(node, kind, options, text):
     with pytest.raises(LocalError, match=text):
         await node.actors.register(kind, **options)
+
+
+class Preloaded:
+    def has(self, module):
+        return module in sys.modules
+
+
+@pytest.mark.slow
+async def test_class_starts_with_its_imports_and_still_refuses_directories(node):
+    assert not await (await node.actors.register(Preloaded))["a"].has("mailbox")
+    assert await (await node.actors.register(Preloaded, imports=["mailbox"]))["a"].has("mailbox")
+    with pytest.raises(WetwareError, match="no_such_module"):
+        await node.actors.register(Preloaded, imports=["no_such_module"])
+    with pytest.raises(TypeError, match="unexpected keyword argument 'dirs'"):
+        await node.actors.register(Preloaded, dirs={})
 
 
 @pytest.mark.parametrize("kind", [Unimportable, Unconstructible])

@@ -27,6 +27,7 @@ import wetware
 from wetware import Dir, Limits, Node
 from wetware.base.guest_protocol import request_records as records
 from wetware.process.reasons import Exited
+from wetware.spawn.options import changed
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import create_archive
 from wetware.wasm.python.sent_interpreter import make_runner
@@ -130,9 +131,9 @@ def network_grants(round_):
 
 def start_with_request(start, plan):
     """Stand in for a site with one request. A long body stays incomplete, and its client leaves."""
-    if [*plan.get("args", ())][:1] != ["request"]:
+    if [*plan.args][:1] != ["request"]:
         return start(plan)
-    size = int(plan["args"][1])
+    size = int(plan.args[1])
     channel, is_long = Channel(), size > records.MAX_CHUNK_BYTES
     head = (
         "POST",
@@ -147,7 +148,7 @@ def start_with_request(start, plan):
     )
     channel.feed(records.encode_record((records.REQUEST, 1, *head, bytes(size), is_long)))
     channel.receive(lambda _content: is_long and channel.end(), lambda: None)
-    return start(plan | {"requests": channel, "application": "app"})
+    return start(changed(plan, requests=channel, application="app"))
 
 
 async def run_script(node, program, granted, options, round_):

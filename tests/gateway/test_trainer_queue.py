@@ -11,6 +11,7 @@ from wetware.gateway import run_queue
 from wetware.gateway.e2b.connect import frame
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import Result
+from wetware.spawn.options import Options
 from wetware.tokens.client import TokenClient
 
 DONE = {"stdout": "", "stderr": "", "exit_code": 0, "reason": "", "limit": "", "seconds": 0, "cpu": 0}
@@ -93,7 +94,7 @@ async def test_stalled_run_is_repeated_only_if_it_can_have_had_no_effect(
         return Result(stdout_bytes=b"", stderr_bytes=b"", reason=Limit(limits.pop(0), 1, 1))
 
     monkeypatch.setattr("wetware.tokens.session.run_on_clock", run)
-    monkeypatch.setattr("wetware.tokens.session.resolve_spec", lambda *_: asyncio.sleep(0, {}))
+    monkeypatch.setattr("wetware.tokens.session.resolve_spec", lambda *_: asyncio.sleep(0, Options()))
     async with running_gateway(tmp_path, queue_timeout=queue_timeout) as gateway, gateway.client() as http:
         for grants in {}, {"network": True}, {"capabilities": {"a": "a"}}, {"dirs": {"/a": "volume"}}:
             await gateway.admin.set_template("default", {"accounts": "all", **grants})

@@ -6,6 +6,7 @@ import pytest
 from waiting import until
 
 from wetware import Limits, Node
+from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.reasons import Exited, Killed, Linked
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.blobs.local_files import scan
@@ -88,7 +89,7 @@ async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sess
             "limits": ROOMY,
         }
     )
-    guests.attach(process, guests.session(process, {"executor": True}))
+    guests.attach(process, guests.session(process, SpawnPlan(executor=True)))
     lines = await lines_of(process)
     assert lines == [
         f"args [{process.pid} 1 {sessions.cid} pattern more]",

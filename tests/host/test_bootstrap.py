@@ -16,6 +16,7 @@ from wetware.errors import LimitError, LocalError
 from wetware.host.bootstrap import NothingOfferedError
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.guest_connection import Bootstrap
+from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.reasons import Killed
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 from wetware.schema.core_capnp import Executor, ProcessInit
@@ -43,7 +44,7 @@ def talking(node):
     async def spawn():
         process = await node.spawn(SLEEP, channel="stream")
         guests = node.guests
-        guests.attach(process, guests.session(process, {}))
+        guests.attach(process, guests.session(process, SpawnPlan()))
         return process
 
     return spawn

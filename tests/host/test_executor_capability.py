@@ -19,6 +19,7 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.errors import LocalError
 from wetware.host import executor_capability
 from wetware.host.executor_capability import ExecutorFacade
+from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
 from wetware.process.views import subtree
 from wetware.schema.capstore_capnp import CapStore_Server
@@ -169,7 +170,7 @@ async def test_exec_waits_until_the_previously_started_program_has_logged_in_or_
 async def test_spawn_can_prepend_the_pid_ppid_and_cid_to_the_program_arguments(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
-        {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}
+        SpawnPlan(program=program, name="n", args=["x"], stdout="capture", numbered=True)
     )
     assert await process.stdout.read() == f"{process.pid}\0001\0{program.cid}\0x\0".encode()
 

@@ -7,6 +7,7 @@ from memory_cluster import SLEEP, WAIT_SECONDS, Cluster, Imposter, key_of, until
 
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, RemoteError
+from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.reasons import Killed
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 from wetware.schema.core_capnp import SpawnRequest
@@ -63,7 +64,9 @@ async def test_remote_process_capability_is_passed_like_a_local_one(cluster):
     assert list(store.kept) == ["hello"]
     local = cluster.nodes[0].find(process.pid)
     for handed in (process, local):  # as `spawn` puts them into a session
-        session = cluster.nodes[0]._guests.session(local, {"capabilities": {"peer": as_capability(handed)}})
+        session = cluster.nodes[0]._guests.session(
+            local, SpawnPlan(capabilities={"peer": as_capability(handed)})
+        )
         told = await session.extra[0].client._as(Process).info()
         assert told.info.pid == process.pid
 

@@ -17,6 +17,7 @@ from wetware.guest import Host, NotGrantedError
 from wetware.host.process_capability import ProcessFacade
 from wetware.pool.core.placement import NoNodeError
 from wetware.schema.core_capnp import Executor
+from wetware.spawn.options import Options
 from wetware.spawn.wire import new_spawn_request
 
 TREE = Path(__file__).parents[1] / "guests" / "py" / "supervision_tree.py"
@@ -37,7 +38,7 @@ class PlanRecorder(wetware.Extension):
         self.plans = plans
 
     def start_process(self, plan):
-        self.plans["last"] = dict(plan)
+        self.plans["last"] = plan
 
 
 def acting_as(cluster, number, pid, client):
@@ -53,9 +54,11 @@ async def start_root(cluster, executor="cluster", **spec):
     return acting_as(cluster, 0, root.pid, root.client)
 
 
-async def spawn(cluster, parent, number=1, /, **spec):
-    request = new_spawn_request(spec, parent, output="null", inherits=False)
+async def spawn(cluster, parent, number=1, /, lineage=None, **spec):
+    request = new_spawn_request(Options(**spec), parent, output="null", inherits=False)
     request.program.bytecode, request.node = SLEEPER, cluster.clusters[number].me.text
+    if lineage:
+        request.lineage = lineage
     answer = await parent.executor.spawn(request=request)
     return acting_as(cluster, number, answer.started.pid, answer.process)
 

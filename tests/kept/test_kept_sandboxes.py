@@ -189,8 +189,7 @@ async def test_thread_keeps_a_sandbox_awake(tmp_path, isolation):
 
 
 @pytest.mark.slow
-async def test_sandbox_with_a_connection_is_saved_but_stays_awake(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.kept.node.interpreter._OPERATOR_ARGUMENTS", ("tcp",))
+async def test_sandbox_with_a_connection_is_saved_but_stays_awake(tmp_path):
     async with kept_cluster(tmp_path) as cluster:
         with socket.create_server(("127.0.0.1", 0)) as server:
             host, port = server.getsockname()

@@ -8,6 +8,7 @@ import threading
 from pathlib import Path
 
 from wetware import Node
+from wetware.host.spawn_plan import SpawnPlan
 
 GUESTS = Path(__file__).parent.parent / "guests" / "wat"
 HELLO = (GUESTS / "hello.wat").read_bytes()
@@ -82,7 +83,7 @@ async def survive(installed_late):
             try:
                 alarm.armed = True
                 while True:
-                    start({"program": program, "name": "x", "stdout": "null"})
+                    start(SpawnPlan(program=program, name="x", stdout="null"))
             except Interruption:
                 caught += 1
             await asyncio.sleep(0)

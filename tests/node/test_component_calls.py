@@ -5,7 +5,6 @@ import gc
 import struct
 import weakref
 from itertools import product
-from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -27,7 +26,6 @@ from wetware import (
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError
-from wetware.host.direct_start import start_directly
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.calls.exports import LocalExports
@@ -278,9 +276,9 @@ async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
                 await spawner.run(CALCULATOR, limits={"deadline": 5}, **options)
         async with await there.spawn(CALCULATOR) as process:
             assert await (await (await client.process(process.address)).capability()).add(1, 2) == 3
-        executor = SimpleNamespace(client_session=True, load_local=node.load)
-        with pytest.raises(LocalError, match="has no main function"):
-            await start_directly(executor, CALCULATOR, {})
+        await (jobs := await client.jobs("q")).use(CALCULATOR)
+        await jobs.add(["a"])
+        assert ["has no main function" in str(done.reason) async for done in jobs.results()] == [True]
 
 
 # --- imports ---

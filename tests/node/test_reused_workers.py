@@ -17,6 +17,7 @@ from waiting import can_read, until
 from wetware import Node, exported
 from wetware.process.reasons import Exited, Killed
 from wetware.services.reuse_labels import label_with_grants
+from wetware.spawn.options import Options
 from wetware.wasm.isolation import idle_workers
 from wetware.wasm.isolation.code import WorkerCodeCache
 from wetware.wasm.isolation.guest import IsolatedGuest
@@ -305,8 +306,8 @@ def test_label_is_equal_only_for_the_same_grants():
             pass
 
     def label(**options):
-        label_with_grants(spec := {"isolation": "account", **options})
-        return spec["isolation"] == "account" and spec["isolation_label"]
+        labelled = label_with_grants(Options(**{"isolation": "account", **options}))
+        return labelled.isolation == "account" and labelled.isolation_label
 
     alice, bob, limited = Shop(), Shop(), exported(print, max_calls=1)
 

@@ -11,7 +11,7 @@ HELLO = Path(__file__).parents[2] / "examples" / "hello.wat"
 
 
 async def test_unknown_argument_raises_type_error(node):
-    with pytest.raises(TypeError, match="unexpected keyword argument 'argv'; its options include args"):
+    with pytest.raises(TypeError, match="unexpected keyword argument 'argv'; its options include name, args"):
         await node.spawn(HELLO, argv=["x"])
 
 

@@ -532,7 +532,7 @@ async def test_guest_that_always_pauses_gets_a_bounded_number_of_links(node, lin
 
 
 async def test_files_that_are_written_during_a_link_are_kept(node, module, monkeypatch):
-    link, spawn, writes = SessionStore.with_new_modules, node.spawn_sandbox, []
+    link, spawn, writes = SessionStore.with_new_modules, node.spawn_with, []
 
     async def write_while_compiling(*arguments):
         if not writes:
@@ -548,7 +548,7 @@ async def test_files_that_are_written_during_a_link_are_kept(node, module, monke
         await session.run(REMEMBER)
         await unpack(session, module)
         monkeypatch.setattr(SessionStore, "with_new_modules", write_while_compiling)
-        monkeypatch.setattr(node, "spawn_sandbox", write_while_starting)
+        monkeypatch.setattr(node, "spawn_with", write_while_starting)
         await check_both(session)
         await asyncio.gather(*writes)
         assert (await session.run("open('early').read() + open('late').read()")).value == "ab"
@@ -562,7 +562,7 @@ async def test_session_sleeps_with_its_variables_if_no_new_process_can_start(nod
         await session.run(REMEMBER)
         await unpack(session, module)
         with monkeypatch.context() as patch:
-            patch.setattr(node, "spawn_sandbox", refuse)
+            patch.setattr(node, "spawn_with", refuse)
             with pytest.raises(BrokenError, match=r"the node is full.*send it again"):
                 await session.run(BOTH)
         await check_both(session)
@@ -709,14 +709,14 @@ async def test_error_of_the_operating_system_only_delays_the_link(node, module, 
         await unpack(session, module)
         with monkeypatch.context() as patch:
             patch.setattr(
-                *(paid_links, "with_new_modules") if step == "link" else (node, "spawn_sandbox"), fail_once
+                *(paid_links, "with_new_modules") if step == "link" else (node, "spawn_with"), fail_once
             )
             assert "Too many open files" in (await session.run(USE)).stderr
         await check_both(session)
 
 
 async def test_new_process_is_ready_to_be_saved_even_if_its_snippet_is_cancelled(node, module, monkeypatch):
-    spawn = node.spawn_sandbox
+    spawn = node.spawn_with
 
     async def cancel_and_spawn(*arguments, **options):
         running.cancel()
@@ -725,7 +725,7 @@ async def test_new_process_is_ready_to_be_saved_even_if_its_snippet_is_cancelled
     async with node.interpreter(**LONG) as session:
         await session.run(REMEMBER)
         await unpack(session, module)
-        monkeypatch.setattr(node, "spawn_sandbox", cancel_and_spawn)
+        monkeypatch.setattr(node, "spawn_with", cancel_and_spawn)
         running = asyncio.create_task(session.run(USE))
         await asyncio.wait([running])
         assert (running.cancelled(), session._owner.running.is_ready) == (True, True)

@@ -12,6 +12,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor import Executor
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.sandbox import packages
+from wetware.spawn.options import Options
 from wetware.wasm.loading import loader
 from wetware.wasm.python.bundle import create_archive
 
@@ -53,7 +54,7 @@ async def test_all_code_of_an_isolated_spawn_is_isolated_also_after_a_reload(nod
     for args in ([], ["import"]):
         assert await (await node.spawn(source, args=args, isolation="process")).wait() == 0
     assert len(plans) >= 4  # with the process that preloads, and its compiler
-    assert all(plan.get("isolated") for plan in plans)
+    assert all(plan.isolated for plan in plans)
 
 
 @pytest.mark.slow
@@ -63,7 +64,7 @@ async def test_warm_up_of_packages_has_the_isolation_of_its_run(node, plans, tmp
     await node.run("1", packages=["plain", tmp_path], isolation="process")
     await node.prepare(packages=["plain", tmp_path], imports=["plain"], isolation="process")
     assert len(plans) >= 3
-    assert all(plan.get("isolated") for plan in plans)
+    assert all(plan.isolated for plan in plans)
 
 
 @pytest.mark.guarantee("loading")
@@ -72,11 +73,11 @@ async def test_warm_up_of_packages_has_the_isolation_of_its_run(node, plans, tmp
 async def test_helpers_have_at_most_the_accounts_limits_which_affect_no_other_account(node, plans):
     loaded = await node.load(program("try: bytearray(70 << 20)\nexcept MemoryError: pass"))
     for _ in range(2):
-        await account(node, memory=64 << 20, cpu=20, deadline=90).prepare_spawn(loaded, asked=False)
-    limits = [plan["limits"] for plan in plans]
+        await account(node, memory=64 << 20, cpu=20, deadline=90).prepare_spawn(loaded, Options())
+    limits = [plan.limits for plan in plans]
     assert [(each.memory, each.cpu, each.deadline) for each in limits] == [(64 << 20, 20, 90)] * 2
     assert loaded.pending_imports
-    await account(node).prepare_spawn(loaded, asked=False)
+    await account(node).prepare_spawn(loaded, Options())
     assert not loaded.pending_imports
 
 
@@ -84,7 +85,7 @@ async def test_helpers_have_at_most_the_accounts_limits_which_affect_no_other_ac
 async def test_isolated_preloading_that_uses_the_allowance_fails_only_for_the_memory_limit(node, caplog):
     loaded = await node.load(program("table = bytes(2 << 20)"))
     for mebibytes in range(50, 58):
-        await account(node, memory=mebibytes << 20).prepare_spawn(loaded, asked=True)
+        await account(node, memory=mebibytes << 20).prepare_spawn(loaded, Options(isolation="process"))
     assert all("reached its memory limit" in each for each in caplog.messages if "cannot preload" in each)
 
 
@@ -95,7 +96,7 @@ async def test_preloading_counts_against_the_total_cpu_of_the_spawning_process(n
     )
     (budget,) = parent.entry.budgets
     endless = await node.load(program("while True: pass"))
-    await ExecutorFacade(node.guests, parent).prepare_spawn(endless, asked=False)
+    await ExecutorFacade(node.guests, parent).prepare_spawn(endless, Options())
     assert 0.5 <= budget.spent / 1e9 < 10
     parent.kill()
     await parent.monitor()

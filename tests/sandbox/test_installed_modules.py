@@ -107,7 +107,7 @@ async def test_files_survive_a_failed_restart_and_a_module_that_ends_every_start
         await unpack(session, wat_to_wasm(trapping.encode()))
         assert (await session.run("%restart")).ok
         with monkeypatch.context() as patch:
-            patch.setattr(node, "spawn_sandbox", AsyncMock(side_effect=LimitError("full", limit="processes")))
+            patch.setattr(node, "spawn_with", AsyncMock(side_effect=LimitError("full", limit="processes")))
             with pytest.raises(LimitError):
                 await session.run("1")
         assert "ends the interpreter as soon as that starts" in (await session.run(USE, timeout=900)).stderr

@@ -21,6 +21,7 @@ from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.packages import program_with_packages
+from wetware.spawn.options import Options
 from wetware.wasm.compiling.spawner import Spawner
 from wetware.wasm.files.tree_paths import walk
 from wetware.wasm.isolation import code as worker_code
@@ -332,7 +333,7 @@ command = [sys.executable, "-c", "import own; print(own.mark, own.mode, end='')"
         async def image_of(account, **limits):
             session = ClientSession(account, limits=Limits(**limits))
             code = await ExecutorFacade(node.guests, None, client_session=session).prepare_spawn(
-                program, asked=True
+                program, Options(isolation="process")
             )
             wasi = SimpleNamespace(arguments=["python"], environment=[], directories=[])
             code = code.for_run(program, Limits(), wasi)

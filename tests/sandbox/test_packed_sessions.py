@@ -9,6 +9,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Node
 from wetware.errors import LimitError
+from wetware.spawn.options import Options
 from wetware.work.node.function_session import Session
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
@@ -104,7 +105,7 @@ async def test_durable_function_saves_files_whose_paths_no_call_could_pass(node)
         await python.run(
             "import os; os.chdir('/tmp'); os.mkdir('deep'); open('deep/leaf', 'w').close()" + NEST
         )
-        async with Session(node, {}, str(await python.save())) as function:
+        async with Session(node, Options(), str(await python.save())) as function:
             cid = await function.save_provisionally(node.sessions, "", "")
     async with node.interpreter(start=cid) as python:
         assert (await python.run(UNNEST + "\nos.listdir('deep')")).value == ["leaf"]

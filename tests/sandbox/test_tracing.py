@@ -21,9 +21,10 @@ from wetware import Cluster as NodeCluster
 from wetware import Node
 from wetware.capnp.client import hook_of
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.sandbox.tracing import traced_run
+from wetware.sandbox.tracing import trace_calls, traced_run
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
+from wetware.spawn.options import Options
 
 pytestmark = OTHER_MODE_NIGHTLY
 
@@ -40,9 +41,11 @@ def spans(monkeypatch):
 
 async def test_trace_of_a_run_includes_its_host_calls_and_http_requests(spans):
     async with WebServer({"/secret": "hello"}) as web:
-        options = {"capabilities": {"price": lambda item: 2.5}, "http": f"site.test={web.at}"}
-        with traced_run(Node(), options):
-            price, http = options["capabilities"]["price"], Requester(hook_of(options["http"]))
+        calls, options = trace_calls(
+            Options(capabilities={"price": lambda item: 2.5}, http=f"site.test={web.at}")
+        )
+        with traced_run(Node(), calls):
+            price, http = options.capabilities["price"], Requester(hook_of(options.http))
             for arguments in (b'[["tea"],{}]', b"[[],{}]"):
                 await HostObject(hook_of(price)).call(method="", arguments=arguments)
             await http.get(url="http://site.test/secret")
@@ -64,9 +67,9 @@ async def test_trace_of_a_run_includes_its_host_calls_and_http_requests(spans):
 
 async def test_http_error_status_marks_the_client_span_as_failed(spans):
     async with WebServer({}) as web:
-        options = {"http": f"site.test={web.at}"}
-        with traced_run(Node(), options):
-            await Requester(hook_of(options["http"])).get(url="http://site.test/missing")
+        calls, options = trace_calls(Options(http=f"site.test={web.at}"))
+        with traced_run(Node(), calls):
+            await Requester(hook_of(options.http)).get(url="http://site.test/missing")
     request = spans()[0]
     assert (request.kind, request.status.is_ok) == (trace.SpanKind.CLIENT, False)
     assert (request.attributes["http.response.status_code"], request.attributes["error.type"]) == (404, "404")
@@ -80,9 +83,9 @@ async def test_span_started_in_a_host_function_is_a_child_of_the_right_call_when
         trace.get_tracer("shop").start_span("SELECT").end()
         raise KeyError("a secret")
 
-    options = {"capabilities": {"lookup": lookup}}
-    with traced_run(Node(), options):
-        function = HostObject(hook_of(options["capabilities"]["lookup"]))
+    calls, options = trace_calls(Options(capabilities={"lookup": lookup}))
+    with traced_run(Node(), calls):
+        function = HostObject(hook_of(options.capabilities["lookup"]))
         await asyncio.gather(*(function.call(method="", arguments=b"[[],{}]") for _ in range(2)))
     calls = {each.context.span_id for each in spans() if each.name == "lookup"}
     assert ({each.parent.span_id for each in spans() if each.name == "SELECT"}, len(calls)) == (calls, 2)
@@ -91,11 +94,11 @@ async def test_span_started_in_a_host_function_is_a_child_of_the_right_call_when
 
 def test_tracing_is_off_without_a_tracer_provider():
     script = (
-        "import sys; from wetware.sandbox.tracing import traced_run\n"
-        "with traced_run(None, {}) as traced: assert traced is None\n"
+        "import sys; from wetware.sandbox.tracing import trace_calls\n"
+        "assert trace_calls(None) == (None, None)\n"
         "assert 'opentelemetry' not in sys.modules\n"
         "import opentelemetry.trace\n"
-        "with traced_run(None, {}) as traced: assert traced is None"
+        "assert trace_calls(None) == (None, None)"
     )
     subprocess.run([sys.executable, "-c", script], check=True)
 

@@ -19,6 +19,7 @@ from wetware.agents.async_session import AsyncSession, run_single_step
 from wetware.base.values.plain_values import HAS_NOTED_DECIMAL
 from wetware.cli.work.job import JobDetails
 from wetware.cli.work.options import source_options, source_spec
+from wetware.spawn.options import Kind
 from wetware.testing.functions import run_function
 from wetware.wasm.python import data_package
 
@@ -180,9 +181,10 @@ async def test_function_under_test_gets_typed_arguments_and_answers(node):
 
 
 async def test_command_line_has_the_option():
-    command = click.command()(source_options(lambda **_: None))
+    command = click.command()(source_options(Kind.QUEUE)(lambda **_: None))
     for words, wanted in [(["--typed"], True), ([], None)]:
-        assert (await source_spec(None, command.make_context("use", words).params)).get("typed") is wanted
+        spec = await source_spec(None, command.make_context("use", words).params, Kind.QUEUE)
+        assert spec.get("typed") is wanted
 
 
 async def test_agents_refuse_the_option(node):

@@ -19,6 +19,7 @@ from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.capstore import Entry, Store
 from wetware.services.capstore.core.table import ENTRY_QUOTA
 from wetware.services.capstore.server import NodeCapStore
+from wetware.spawn.options import Options
 from wetware.spawn.wire import new_spawn_request
 
 CAP = 60
@@ -183,7 +184,7 @@ async def test_program_gets_the_store_it_was_granted(place):
 
     def handed(cap_store, own):
         asked = new_spawn_request(
-            {"cap_store": cap_store}, SimpleNamespace(session=own), output="null", inherits=False
+            Options(cap_store=cap_store), SimpleNamespace(session=own), output="null", inherits=False
         )
         return asked.session.cap_store
 

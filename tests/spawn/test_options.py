@@ -1,8 +1,12 @@
 """Every option takes effect on every path, or is refused by name."""
 
 import asyncio
+import inspect
 import json
+import pydoc
 import re
+import runpy
+from collections import deque
 from pathlib import Path
 
 import pytest
@@ -10,47 +14,40 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from spawn_paths import MARKER, PATHS, spawn_paths
 from tenant_cluster import SLEEPER
 
-from wetware import Node, Usage
-from wetware.agents.options import SessionSpec
+from wetware import AsyncSandbox, Node, Sandbox, Usage
+from wetware.api.sandbox_options import SandboxOptions
 from wetware.base.guest_protocol.installation import INSTALLER_NAME
-from wetware.client.remote import RemoteProcess, RemoteSpawnSpec
+from wetware.client.remote import RemoteProcess
+from wetware.client.specs import RemoteActorSpec
 from wetware.errors import WetwareError
-from wetware.guest.session import ChildSpec
-from wetware.host.spawn_plan import NodeSpawnSpec
-from wetware.sandbox import interpreter, packages, run
+from wetware.host.specs import NodeActorSpec
+from wetware.sandbox import packages, run
 from wetware.sandbox.session import launcher
+from wetware.sandbox.specs import InterpreterSpec, RunSpec, SessionSpec
+from wetware.services.reuse_labels import label_with_grants
 from wetware.services.volumes import VolumeServer
-from wetware.spawn.arguments import OPTIONS, check_values
-from wetware.tokens.templates import TEMPLATE_KEYS
+from wetware.spawn.options import Kind, Options, Role, accepted_by, changed, check_values, parse, with_role
+from wetware.spawn.spec import ChildActorSpec
 from wetware.wasm.python.bundle import SHELL_SOURCE_PREFIX
-from wetware.work.functions import FunctionSpec
-from wetware.work.jobs import JobSpec
 from wetware.work.node import names
-from wetware.work.services import ServiceSpec
+from wetware.work.specs import ActorClassSpec, FunctionSpec, JobSpec, ServiceSpec
+from wetware.work.stored_spec import read_stored_spec, stored_spec
 
 ROOT = Path(__file__).parents[2]
-KINDS = {
-    "spawn": {*NodeSpawnSpec.__annotations__},
-    "remote spawn": {*RemoteSpawnSpec.__annotations__},
-    "guest spawn": {*ChildSpec.__annotations__},
-    "run": {*run.RunSpec.__annotations__},
-    "interpreter": {*interpreter.InterpreterSpec.__annotations__},
-    "agent": {*SessionSpec.__annotations__} - {"typed"},
-    "queue": {*JobSpec.__annotations__},
-    "service": {*ServiceSpec.__annotations__},
-    "function": {*FunctionSpec.__annotations__},
-    "template": {*TEMPLATE_KEYS},
-}
 SESSIONS = ("start", "keep", "remote_start", "remote_keep")
 KIND_OF_PATH = {
-    "local": "spawn",
-    "remote": "remote spawn",
-    "guest": "guest spawn",
-    "pool": "run",
-    "job": "queue",
-    "application_file": "queue",
-    **dict.fromkeys(SESSIONS, "interpreter"),
+    "local": Kind.SPAWN,
+    "remote": Kind.REMOTE_SPAWN,
+    "guest": Kind.GUEST_SPAWN,
+    **dict.fromkeys(("run", "pool"), Kind.RUN),
+    **dict.fromkeys(("job", "application_file"), Kind.QUEUE),
+    "service": Kind.SERVICE,
+    "function": Kind.FUNCTION,
+    "template": Kind.TEMPLATE,
+    **dict.fromkeys(SESSIONS, Kind.INTERPRETER),
 }
+OF_A_PROCESS = accepted_by(~(Kind.SANDBOX | Kind.ACTORS | Kind.TEMPLATE))
+"""The other options say which sandbox or actor it is, and how long it lives. Their features test them."""
 NOT_IN_A_PLAN = {"typed", "network", "secret_headers", "serve", "detached", "cid", "reported_errors"}
 """Their effect needs a server, a second party or typed values. Here, only their refusals are tested."""
 EXCEPTIONS = {
@@ -71,26 +68,85 @@ TALKER = b"""(module
 REFUSAL = (WetwareError, TypeError)
 
 
-def reference_table():
-    rows = [("option", "value", "accepted by"), ("---",) * 3]
-    for name, option in OPTIONS.items():
-        kinds = [kind for kind in KINDS if name in KINDS[kind]]
-        others = ", ".join(kind for kind in KINDS if kind not in kinds)
-        where = ", ".join(kinds) if len(kinds) < 7 else f"all but {others}" if others else "all"
-        rows.append((f"`{name}`", option.expected, where))
-    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
-
-
-def test_reference_table_matches_the_code():
-    table = reference_table()
-    assert f"\n\n{table}\n" in (ROOT / "docs" / "reference/options.md").read_text(), (
-        f"use this table:\n{table}"
+@pytest.mark.slow
+def test_derived_files_are_up_to_date():
+    files = runpy.run_path(str(ROOT / "tools/write_options.py"))["generated_files"]()
+    assert [path.name for path, content in files.items() if path.read_text() != content] == [], (
+        "run `python3 make.py options`"
     )
 
 
-def test_table_has_exactly_the_options_that_some_path_accepts():
-    without_a_spawn = {"patience", "accounts", "idle", "max_lifetime", "where", "public_ports"}
-    assert set().union(*KINDS.values()) - without_a_spawn == OPTIONS.keys()
+@pytest.mark.parametrize(
+    ("kind", "declared"),
+    [
+        (Kind.SANDBOX, SandboxOptions),
+        (Kind.INTERPRETER, InterpreterSpec),
+        (Kind.RUN, RunSpec),
+        (Kind.AGENT, SessionSpec),
+        (Kind.SPAWN | Kind.ACTOR, NodeActorSpec),
+        (Kind.REMOTE_SPAWN | Kind.ACTOR, RemoteActorSpec),
+        (Kind.GUEST_SPAWN | Kind.GUEST_ACTOR, ChildActorSpec),
+        (Kind.QUEUE, JobSpec),
+        (Kind.SERVICE, ServiceSpec),
+        (Kind.FUNCTION, FunctionSpec),
+        (Kind.DURABLE_ACTOR, ActorClassSpec),
+    ],
+)
+def test_type_checkers_see_exactly_the_options_of_a_kind(kind, declared):
+    assert declared.__annotations__.keys() == accepted_by(kind)
+
+
+@pytest.mark.parametrize("sandbox", [Sandbox, AsyncSandbox])
+def test_help_shows_and_describes_each_parameter_of_a_sandbox(sandbox):
+    assert [*inspect.signature(sandbox).parameters] == [*accepted_by(Kind.SANDBOX), "options"]
+    shown = pydoc.plain(pydoc.render_doc(sandbox))
+    assert [
+        name for name in accepted_by(Kind.SANDBOX) if not re.search(rf"\|  +{name}: [A-Z`\"]", shown)
+    ] == []
+
+
+def test_options_are_frozen_and_remember_what_was_given():
+    options = parse(Kind.RUN, {"isolation": "shared", "env": None}, "run")
+    assert ([*options.given], options.args) == (["isolation", "env"], ())
+    assert [*changed(options, args=["a"], isolation="process").given] == ["isolation", "env", "args"]
+    with pytest.raises(AttributeError, match="cannot assign"):
+        options.isolation = "process"
+
+
+@pytest.mark.parametrize(
+    ("kind", "given", "mode"),
+    [
+        (Kind.RUN, {}, "shared"),
+        (Kind.SANDBOX, {}, "auto"),
+        (Kind.AGENT, {"isolation_label": ""}, "auto"),
+        (Kind.SANDBOX, {"isolation": "shared"}, "shared"),
+        (Kind.SANDBOX, {"isolation_label": "ada"}, "account"),
+    ],
+)
+def test_default_of_a_kind_yields_to_a_mode_and_to_a_label(kind, given, mode):
+    assert label_with_grants(parse(kind, given, "f")).isolation == mode
+
+
+def test_default_of_stored_work_applies_when_it_is_read_and_is_never_written():
+    assert (stored := stored_spec(parse(Kind.TEMPLATE, {}, "template"))) == {}
+    assert read_stored_spec(stored, Kind.TEMPLATE).isolation == "process"
+
+
+def test_roles_that_decide_security_are_as_reviewed():
+    grants = {"capabilities", "grants", "http", "tcp", "network", "installable", "secrets", "secret_headers"}
+    assert with_role(Role.GRANT) >= grants | {"executor", "cap_store", "view", "public_ports"}
+    assert with_role(Role.OFFLINE) == {"secrets"}
+
+
+@pytest.mark.parametrize("name", with_role(Role.GRANT))
+@pytest.mark.parametrize("by_name", [False, True])
+def test_runs_that_differ_in_any_grant_share_no_worker(name, by_name):
+    labels = [
+        label_with_grants(Options(isolation="account", **given), by_name=by_name).reuse_label
+        for given in ({}, {name: True}, {name: ["a"]}, {name: ["b"]})
+    ]
+    assert all(labels)
+    assert len({*labels}) == len(labels)
 
 
 @pytest.mark.parametrize("value", [8080, None, b"hidden", "hidden\0", "hidden\udc80"])
@@ -108,8 +164,8 @@ class Code(str):
 
 async def samples(world, path, seen):
     """Return a valid value of each option, a test for its effect, and the other options that it needs."""
-    kind = KIND_OF_PATH.get(path, path)
-    stored = kind in ("queue", "service", "function", "template")
+    kind = KIND_OF_PATH[path]
+    stored = kind in Kind.STORED
     (folder := world.folder / "granted").mkdir()
     (folder / "a").write_text("a")
     blob = str(await world.node.blobs.put(folder))
@@ -135,7 +191,7 @@ async def samples(world, path, seen):
         "args": (["word"], has("args", "word")),
         "name": ("given", has("name", "given")),
         "env": ({"A": "b"}, has("env", "A")),
-        "stdin": (b"the input" if "spawn" in kind else "the input", sent("the input")),
+        "stdin": (b"the input" if kind in Kind.SPAWNS else "the input", sent("the input")),
         "stdout": ("pipe", lambda plan: "pipe" in repr(plan.get("stdout")).lower()),
         "stderr": ("pipe", lambda plan: "pipe" in repr(plan.get("stderr")).lower()),
         "on_output": (seen.append, sent("append")),
@@ -154,7 +210,7 @@ async def samples(world, path, seen):
         ),
         "step_limits": ({"cpu": 7}, step_cpu),
         "isolation": ("process", has("isolated")),
-        "isolation_label": ("alice", lambda plan: plan.get("isolated") and plan.get("reuse_label")),
+        "isolation_label": ("alice", lambda plan: plan.get("isolated") and plan.get("worker_label")),
         "dirs": ({"/data": blob if stored else folder}, has("dirs")),
         "capabilities": (objects, has("capabilities", "shop")),
         "call_in": ("thread", sent("('thread',)")),
@@ -187,7 +243,7 @@ def seen(monkeypatch):
         real = getattr(module, name)
 
         def record(*arguments, **more):
-            calls.append(repr(arguments))
+            calls.append(repr([getattr(each, "given", each) for each in arguments]))
             return real(*arguments, **more)
 
         monkeypatch.setattr(module, name, record)
@@ -227,13 +283,13 @@ async def outcome(world, path, name, options, has_effect=None):
 )
 async def test_every_option_takes_effect_or_is_refused_by_name(path, tmp_path, seen, monkeypatch):
     monkeypatch.setattr("spawn_paths.EMPTY", TALKER)
-    accepted, wrong = KINDS[KIND_OF_PATH.get(path, path)], {}
+    accepted, wrong = accepted_by(KIND_OF_PATH[path]), {}
     async with spawn_paths(tmp_path) as world:
         valid = await samples(world, path, seen)
-        assert valid.keys() | NOT_IN_A_PLAN == OPTIONS.keys()
+        assert valid.keys() | NOT_IN_A_PLAN == OF_A_PROCESS
         absent = await world.plan(path)
         assert not [name for name in accepted & valid.keys() if valid[name][1](absent)]
-        for name in sorted(OPTIONS, key="link".__eq__):  # last, since it ends the linked process
+        for name in sorted(OF_A_PROCESS, key="link".__eq__):  # last, since it ends the linked process
             cells = [([[1.5]], None, (), {"refused"})]
             if name not in accepted:
                 cells = [("a", None, (), {"refused"})]
@@ -274,3 +330,12 @@ async def test_every_kind_of_work_can_be_isolated_from_the_command_line(command,
         assert (await world.started)["isolated"]
         while "function" in command and not await world.remote.work.get("functions/state/f"):  # noqa: ASYNC110 - no event
             await asyncio.sleep(0.05)  # until it is suspended
+
+
+def test_label_follows_the_content_of_a_collection_of_hosts():
+    def label(hosts):
+        return label_with_grants(Options(isolation="account", http=hosts)).reuse_label
+
+    before = label(hosts := deque(["a.test"]))
+    hosts.append("b.test")
+    assert before == label({"a.test": 1}.keys()) != label(hosts) == label(["b.test", "a.test"])

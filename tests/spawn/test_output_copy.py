@@ -12,6 +12,7 @@ from waiting import until
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import BrokenError, RemoteError
 from wetware.spawn import output_copy
+from wetware.spawn.options import Options
 from wetware.spawn.output_copy import copy_inherited_output, finish_copying
 
 
@@ -27,7 +28,7 @@ class FakeProcess:
         self.reads = 0
         self.log_calls = 0
         self.give(*items)
-        copy_inherited_output(self, {"stdout": "inherit"}, owner)
+        copy_inherited_output(self, Options(stdout="inherit"), owner)
 
     def give(self, *items):
         for item in items:

@@ -33,15 +33,25 @@ def isolation_fixture(other_mode):
 
 
 def _set_default(patch, mode):
-    from wetware.sandbox import run, session_defaults
+    from wetware.sandbox import run
     from wetware.sandbox.interpreter import Interpreter
+    from wetware.spawn import options
+    from wetware.spawn.options import Options
 
-    def run_in_mode(node, source, spec, on_start, original=run._run):
-        return original(node, source, {"isolation": mode, **spec}, on_start)
+    def in_mode(given):
+        return Options(**{"isolation": mode, **given.given})
 
-    def create_in_mode(self, node, idle, spec, *more, original=Interpreter.__init__, **named):
-        original(self, node, idle, {"isolation": mode, **spec}, *more, **named)
+    def run_in_mode(node, source, given, on_start, original=run._run):
+        return original(node, source, in_mode(given), on_start)
+
+    def create_in_mode(self, node, idle, given, *more, original=Interpreter.__init__, **named):
+        original(self, node, idle, in_mode(given), *more, **named)
+
+    def shared_sessions(kind, original=options._defaults_of):  # the other mode of agents' sessions
+        rows = original(kind)
+        is_session = kind in options.Kind.SANDBOX | options.Kind.AGENT
+        return {**rows, "isolation": rows["isolation"]._replace(default="shared")} if is_session else rows
 
     patch.setattr(run, "_run", run_in_mode)
     patch.setattr(Interpreter, "__init__", create_in_mode)
-    patch.setattr(session_defaults, "DEFAULT_ISOLATION", "shared")  # the other mode of agents' sessions
+    patch.setattr(options, "_defaults_of", shared_sessions)

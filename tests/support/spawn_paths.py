@@ -1,4 +1,4 @@
-"""Drivers that start one process on each path, and return the `SpawnPlan` that reaches the executor.
+"""Drivers that start one process on each path, and return the fields of the executor's `SpawnPlan`.
 
     async with spawn_paths(tmp_path) as world:
         plan = await world.plan("job", limits={"cpu": 5})
@@ -213,8 +213,8 @@ async def spawn_paths(path, policy="", **base):
     start = Executor.start
 
     def record(executor, plan):
-        if (plan.get("env") or {}).get(MARKER) == world.name and not world.started.done():
-            world.started.set_result(plan)
+        if (plan.env or {}).get(MARKER) == world.name and not world.started.done():
+            world.started.set_result(plan.given)
         return start(executor, plan)
 
     cluster = TenantCluster(path, 1, {"ada": f'grant = "all"\n{policy}'})

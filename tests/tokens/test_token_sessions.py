@@ -162,7 +162,7 @@ async def test_template_and_policy_both_limit_a_run(world):
 @pytest.mark.guarantee("templates")
 async def test_code_is_isolated_unless_its_template_says_otherwise(world):
     ada, before = await world.session_of("ada"), len(world.node.ps())
-    assert (await world.node.features.tokens.sandbox_spec(ada.account, ""))["isolation"] == "process"
+    assert (await world.node.features.tokens.sandbox_options(ada.account, "")).isolation == "process"
     run = asyncio.create_task(ada.call("run", source="import time; time.sleep(1000)"))
     while len(found := world.node.ps()) == before and not run.done():  # noqa: ASYNC110 - no event
         await asyncio.sleep(0.05)
@@ -196,7 +196,7 @@ async def test_e2b_interpreter_has_the_extras_unless_the_operator_decides_otherw
     account, tokens = (await world.session_of("ada")).account, world.node.features.tokens
 
     async def listed(template="code-interpreter-v1", key="packages"):
-        return (await tokens.sandbox_spec(account, template)).get(key)
+        return (await tokens.sandbox_options(account, template)).given.get(key)
 
     everything = ["numpy", "pandas", "scipy"]
     assert [await listed(), await listed("base"), await listed("")] == [everything, None, None]
@@ -233,7 +233,7 @@ async def test_e2b_interpreter_has_only_the_core_packages_if_its_saves_must_stay
 
     async def listed(blobs):
         world.cluster.use_policy(world.policy(ada=f'grant = "tenant"\nlimits = {{blobs = "{blobs}"}}'))
-        return (await world.node.features.tokens.sandbox_spec(account, "code-interpreter-v1"))["packages"]
+        return (await world.node.features.tokens.sandbox_options(account, "code-interpreter-v1")).packages
 
     assert [await listed("1GiB"), await listed("900MiB")] == [["numpy", "pandas", "scipy"], ["numpy"]]
 
@@ -492,7 +492,7 @@ async def test_templates_that_format_6_accepted_still_open(world):
         )
     registry = Registry(store, world.policy())
     assert {"brief", "unusable"} <= set(await registry.template_names("ada"))
-    assert (await registry.template("ada", "brief")).sandbox_spec["idle"] == 1
+    assert (await registry.template("ada", "brief")).sandbox.idle == 1
     assert (await registry.template("ada", "brief")).given_limits.cpu == 1
     with pytest.raises(LocalError, match="a b"):
         await registry.set_template("new", {**SHARED, "imports": ["a b"]})

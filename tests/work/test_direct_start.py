@@ -7,11 +7,10 @@ from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
 from wetware.accounts.work_session import WorkSession
 from wetware.capnp.rpc.exceptions import encode_error_for_peer
-from wetware.cluster.core.policy import AccountLimits
-from wetware.errors import LimitError, NotRunnableError, RemoteError
-from wetware.host.direct_start import can_start_directly, start_directly
+from wetware.errors import LimitError, LocalError, NotRunnableError, RemoteError
 from wetware.host.executor_capability import ExecutorFacade
 from wetware.process.reasons import Killed, Limit
+from wetware.spawn.options import Options
 from wetware.wasm.limits import Limits
 from wetware.work.core.records import QueueConfig
 from wetware.work.extension import WorkExtension
@@ -88,20 +87,34 @@ async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts
         assert f"cannot take `{name}`" in str(done.reason)
 
 
-async def test_process_started_without_an_rpc_request_is_still_subject_to_account_limits_and_revocation(
-    tmp_path, monkeypatch
-):
+def work_session(cluster):
+    [work] = [each for each in cluster.nodes[0].guests.extensions if isinstance(each, WorkExtension)]
+    return WorkSession(work.accounts, str(cluster.keys["ada"].peer))
+
+
+async def test_run_with_an_option_that_no_job_has_sends_a_request(tmp_path, requests):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
-        guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
-        executor = guests.executor_for_account(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)
-        for unsupported in ({"executor": "all"}, {"stdout": "inherit"}, {"stdin": "inherit"}, {"name": 7}):
-            assert not can_start_directly(executor, RUN | unsupported)
+        session = work_session(cluster)
+        for name in ("executor", "cap_store"):
+            await session.spawn_run(EMPTY, Options(**RUN, name=name, **{name: True}))
+        assert requests == ["executor", "cap_store"]
+        for invalid in ({"name": 7}, {"args": [7]}, {"env": {"SECRET": "\0"}}):  # an account can write these
+            with pytest.raises(LocalError, match="invalid"):
+                await session.spawn_run(EMPTY, Options(**RUN, **invalid))
+
+
+async def test_process_started_without_an_rpc_request_is_still_subject_to_account_limits_and_revocation(
+    tmp_path, monkeypatch, requests
+):
+    policy = f'{TENANT}\nlimits = {{ processes = 1, memory = "1MiB" }}'
+    async with tenant_cluster(tmp_path, ada=policy) as cluster:
+        guests, ada, session = cluster.nodes[0].guests, cluster.keys["ada"].peer, work_session(cluster)
         with pytest.raises(LimitError, match="memory"):
-            await start_directly(executor, EMPTY, RUN | {"limits": Limits(memory=2 << 20)})
-        process = await start_directly(executor, SLEEPER, RUN)
+            await session.spawn_run(EMPTY, Options(**RUN, limits=Limits(memory=2 << 20)))
+        process = await session.spawn_run(SLEEPER, Options(**RUN))
         assert process.fiber.limits.memory == 1 << 20
         with pytest.raises(LimitError, match="processes"):
-            await start_directly(executor, SLEEPER, RUN)
+            await session.spawn_run(SLEEPER, Options(**RUN))
         load = guests.loader.load
 
         async def revoking(source):
@@ -111,19 +124,19 @@ async def test_process_started_without_an_rpc_request_is_still_subject_to_accoun
 
         monkeypatch.setattr(guests.loader, "load", revoking)
         with pytest.raises(RemoteError, match="no longer welcome"):
-            await start_directly(executor, SLEEPER, RUN)
+            await session.spawn_run(SLEEPER, Options(**RUN))
+        assert requests == []
 
 
 async def test_direct_start_raises_the_same_errors_as_a_request(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
-        [work] = [each for each in cluster.nodes[0].guests.extensions if isinstance(each, WorkExtension)]
-        session = WorkSession(work.accounts, str(cluster.keys["ada"].peer))
+        session = work_session(cluster)
         for program, spec, kind in (
             (EMPTY, {"limits": Limits(memory="2GiB")}, LimitError),
             (b"\0asm broken", {}, NotRunnableError),
         ):
             with pytest.raises(kind) as direct:
-                await session.spawn_run(program, **RUN, **spec)
+                await session.spawn_run(program, Options(**RUN, **spec))
             with pytest.raises(RemoteError) as requested:
                 await session.spawn(program, **RUN, **spec)
             assert encode_error_for_peer(direct.value) == encode_error_for_peer(requested.value)

@@ -184,7 +184,7 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
     monkeypatch.setattr(function_turn, "AccountSpawner", lambda *_: SimpleNamespace(find=succeed))
     monkeypatch.setattr(function_turn, "probe_capacity", succeed)
 
-    async def key_maker(_node, _given, _declared, next_key, journal, **_options):
+    async def key_maker(_node, _given, next_key, journal, **_options):
         return next_key, journal
 
     monkeypatch.setattr(function_turn, "resolve_spec", key_maker)

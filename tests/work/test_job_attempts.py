@@ -29,7 +29,7 @@ from wetware.work.node.job_waits import MAX_POLLED_KEYS, JobWaits
 async def printing_queue(world, seconds, **settings):
     """Return a queue with the job `a`, which prints a line each second and then fails."""
 
-    async def run(_node, _use, _item, attempt):
+    async def run(_node, _use, _options, _item, attempt):
         printed = bytearray()
         attempt.on_start(SimpleNamespace(printed=lambda: (bytes(printed), b"")))
         for second in range(seconds):
@@ -46,9 +46,9 @@ async def printing_queue(world, seconds, **settings):
 async def parents_of(world, children, **settings):
     """Return a queue whose jobs with the item None add a job to `children`, and poll for its result."""
 
-    async def run(node, use, item, attempt):
+    async def run(node, use, options, item, attempt):
         if item is not None:
-            return await world.run(node, use, item)
+            return await world.run(node, use, options, item)
         queue, key = _AwaitedQueue(children, attempt.waits), f"child of {attempt.place.key}"
         await children.add({key: 0}, group="g")
         while not await queue.result(key):  # noqa: ASYNC110 - as users do
@@ -219,10 +219,10 @@ def test_polling_is_noticed_after_many_single_looks():
 
 @simulated
 async def test_job_that_has_stopped_polling_takes_its_slot_again(world):
-    async def run(node, use, item, attempt):
+    async def run(node, use, options, item, attempt):
         for _ in range(2):
             await _AwaitedQueue(jobs, attempt.waits).states()
-        return await world.run(node, use, item)
+        return await world.run(node, use, options, item)
 
     job_runner._run, jobs = run, world.queue()
     world.node()

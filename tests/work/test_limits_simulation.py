@@ -87,7 +87,7 @@ async def history(seed, monkeypatch):
     store = CheckedStore(chance, concurrency, interval)
     service = StoreService(lambda: store)
 
-    async def run(_node, _use, item, *_):
+    async def run(_node, _use, _options, item, *_):
         if item in store.claims_in_pause:
             store.violations.append(f"{item} started in a paused queue")
         await asyncio.sleep(chance.expovariate(2))

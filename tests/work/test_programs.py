@@ -12,6 +12,7 @@ from tiny_wheels import make_wheel
 from wetware.errors import BrokenError, LocalError
 from wetware.packages.build import build
 from wetware.sandbox import packages
+from wetware.spawn.options import Options
 from wetware.work.job_checks import source_of
 from wetware.work.programs import packages_with_header
 
@@ -42,14 +43,14 @@ async def test_header_adds_no_package_that_the_program_has(name):
 @pytest.mark.parametrize("header", UNUSABLE_HEADERS)
 async def test_script_with_an_invalid_header_is_kept_with_a_warning(header, tmp_path, caplog):
     (script := tmp_path / "script.py").write_text(header)
-    assert await source_of(script, {}, fetch=True) == (header.encode(), ".py")
+    assert await source_of(script, Options(), fetch=True) == (header.encode(), ".py")
     assert await packages_with_header(header, [], None) is None
     assert caplog.text.count("script metadata") == 2
 
 
 async def test_header_in_a_folder_is_reported(tmp_path, caplog):
     (tmp_path / "__main__.py").write_text(HEADER)
-    await source_of(tmp_path, {}, fetch=True)
+    await source_of(tmp_path, Options(), fetch=True)
     assert "header of __main__.py is not read" in caplog.text
 
 
@@ -157,5 +158,5 @@ async def test_folder_is_still_a_service_if_the_index_is_unreachable(tmp_path, c
 async def test_script_of_a_queue_is_kept_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
     monkeypatch.setattr(packages, "script_with_packages", Mock(side_effect=BrokenError("out of reach")))
     (script := tmp_path / "script.py").write_text(HEADER)
-    assert await source_of(script, {}, fetch=True) == (HEADER.encode(), ".py")
+    assert await source_of(script, Options(), fetch=True) == (HEADER.encode(), ".py")
     assert "declares: out of reach" in caplog.text

@@ -5,7 +5,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
 from wetware.errors import LocalError
-from wetware.work.services import ServiceSpec
+from wetware.spawn.options import Options
 from wetware.work.stored_spec import stored_spec
 
 PROVIDER = """
@@ -31,10 +31,10 @@ asyncio.run(main())
 
 
 def test_service_stores_only_whether_it_has_the_capability_store():
-    assert stored_spec({"cap_store": False}, ServiceSpec, "run") == {}
-    assert stored_spec({"cap_store": True}, ServiceSpec, "run") == {"cap_store": True}
+    assert stored_spec(Options(cap_store=False)) == {}
+    assert stored_spec(Options(cap_store=True)) == {"cap_store": True}
     with pytest.raises(LocalError, match="cap_store=True"):
-        stored_spec({"cap_store": object()}, ServiceSpec, "run")
+        stored_spec(Options(cap_store=object()))
 
 
 @NEEDS_PYTHON_GUESTS

@@ -69,9 +69,9 @@ class Node:
         self.store, self._chance, self._log = store, chance, log
         self.processes, self._working = [], None
 
-    async def spawn(self, program, *, env, **_spec):
+    async def spawn_with(self, program, options, _purpose):
         await asyncio.sleep(self._chance.uniform(0.05, 0.5))
-        self.processes.append(Process(self._log, env, program))
+        self.processes.append(Process(self._log, options.env, program))
         if program == b"broken":
             asyncio.get_running_loop().call_later(0.2, self.processes[-1].ended, Exited(3))
         return self.processes[-1]
@@ -260,14 +260,14 @@ def test_singleton_does_not_overlap_with_a_removed_replica(monkeypatch, command,
 @pytest.mark.parametrize("drain", [0, 40])
 @pytest.mark.parametrize("count", [2, 3])
 def test_update_with_a_fixed_port_takes_a_free_node_or_is_rolled_back(monkeypatch, count, drain):
-    spawn = Node.spawn
+    spawn = Node.spawn_with
 
-    async def spawn_and_bind(node, program, **spec):
+    async def spawn_and_bind(node, *arguments):
         if any(not each._end.done() for each in node.processes):
             raise LocalError("another program is already listening on that address")
-        return await spawn(node, program, **spec)
+        return await spawn(node, *arguments)
 
-    monkeypatch.setattr(Node, "spawn", spawn_and_bind)
+    monkeypatch.setattr(Node, "spawn_with", spawn_and_bind)
     monkeypatch.setattr(Process, "site", BusySite())
 
     async def scenario(seed):

@@ -154,7 +154,7 @@ class Work(RuleBasedStateMachine):
         service = StoreService(lambda: self.store)
         service.keep = nothing
 
-        async def run_job(_node, _use, item, *_):
+        async def run_job(_node, _use, _options, item, *_):
             return result(code=item)
 
         async def spawn(program, *, env, **_spec):

@@ -37,7 +37,7 @@ async def history(seed, monkeypatch):
     service = StoreService(lambda: engine)
     runs = Counter()
 
-    async def do(_node, _use, item, *_):
+    async def do(_node, _use, _options, item, *_):
         runs[item] += 1
         await asyncio.sleep(chance.expovariate(3))
         if chance.random() < 0.1:
@@ -45,7 +45,7 @@ async def history(seed, monkeypatch):
         reason = Exited(int(chance.random() < 0.1))
         return Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason, value=item)
 
-    async def rehearse(_node, _use):
+    async def rehearse(_node, _use, _options):
         if chance.random() < 0.5:
             raise LimitError("no room", limit="processes")
 

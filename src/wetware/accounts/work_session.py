@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.membrane import unwrap_membranes
@@ -12,8 +12,14 @@ from wetware.capnp.rpc.vat import local
 from wetware.client.remote import RemoteNode, RemoteProcess
 from wetware.durable_actors import ACTORS_CAPABILITY
 from wetware.errors import LocalError
-from wetware.host.direct_start import can_start_directly, start_directly
-from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
+from wetware.host.executor_capability import UNNAMED_NODE, ExecutorFacade, ProcessFacade
+from wetware.host.spawn_plan import SpawnPlan
+from wetware.services.outbound.grants import granted_capabilities
+from wetware.services.reuse_labels import label_with_grants
+from wetware.services.volumes import local_volumes
+from wetware.spawn.lineage import current_lineage
+from wetware.spawn.options import Kind, Options, accepted_by, changed, check_values
+from wetware.wasm.limits import Limits
 from wetware.work.node.current_work import current_work
 
 if TYPE_CHECKING:
@@ -21,16 +27,21 @@ if TYPE_CHECKING:
 
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.runtime import Server
-    from wetware.client.remote import ProgramGiven, RemoteSpawnSpec, SpawnPurpose
+    from wetware.client.remote import ProgramGiven, SpawnPurpose
     from wetware.durable_actors.granted import GrantedActor
+    from wetware.process.handle import ProcessHandle
     from wetware.sandbox.running import EndedRun
-    from wetware.services.blobs.program_source import ProgramSource
+    from wetware.schema.core_capnp import Volume
     from wetware.work.core.call_keys import WorkClaim
     from wetware.work.node.call_numbers import CallNumbers
     from wetware.work.node.names import Accounts
-    from wetware.work.sessions import ReplicaProcess
 
 __all__ = ["WorkSession"]
+
+_NEEDS_REQUEST: Final = (
+    accepted_by(Kind.REMOTE_SPAWN) - accepted_by(Kind.QUEUE) - {"name", "args", "stdout", "stderr"}
+)
+"""The options of a spawn that a job gets neither from its queue nor from `run`, whose streams are pipes."""
 
 
 class WorkSession(RemoteNode):
@@ -80,34 +91,48 @@ class WorkSession(RemoteNode):
         granted.account = self._account
         return granted
 
-    async def spawn_child(
-        self, parent: ReplicaProcess, program: ProgramSource, name: str, spec: Mapping[str, object]
-    ) -> RemoteProcess:
-        options = {**spec, "name": name, "parent": parent, "stdout": "inherit", "stderr": "inherit"}
-        return await self.spawn(program, **cast("RemoteSpawnSpec", options))
-
     async def _spawn(
-        self, program: ProgramGiven, spec: RemoteSpawnSpec, purpose: SpawnPurpose
+        self, program: ProgramGiven, options: Options, purpose: SpawnPurpose
     ) -> RemoteProcess | EndedRun:
+        options = _checked(options)
         if isinstance(program, Path) and isinstance(executor := local(self.executor), ExecutorFacade):
             # The node knows the file. A client would read and hash all of its packages for each spawn.
-            spec["name"] = spec.get("name") or program.name
+            options = changed(options, name=options.name or program.name)
             program = (await executor.load_local(program)).cid
-        spawned = await super()._spawn(program, spec, purpose)
+        spawned = await super()._spawn(program, options, purpose)
         if isinstance(spawned, RemoteProcess) and (hook := hook_of(spawned.capability)) is not None:
             facade = server_of(unwrap_membranes(cast("Cap", hook.resolved())))  # it may be leashed
             if isinstance(facade, ProcessFacade):
                 facade.process.work = current_work()
         return spawned
 
-    async def spawn_run(self, program: Any, **spec: Any) -> Any:
+    async def spawn_run(self, program: ProgramGiven, options: Options) -> ProcessHandle | EndedRun:
         """Start a process that runs one job or snippet to completion.
 
-        This bypasses RPC messages, unless the policy restricts the executor with a leash.
+        A request and its response take about as long as the start itself, so this calls the executor's
+        `start`. A leash on the executor needs a request, and so does an option that no job can have.
         """
         executor = local(self.executor)
-        if can_start_directly(executor, spec):
-            process = await start_directly(executor, program, spec)
-            process.work = current_work()
-            return process
-        return await super().spawn_run(program, **spec)
+        needs_request = any(options.given.get(name) is not None for name in _NEEDS_REQUEST)
+        if needs_request or not isinstance(executor, ExecutorFacade) or not isinstance(program, bytes | Path):
+            return await super().spawn_run(program, options)
+        options = label_with_grants(_checked(options))
+        loaded = await executor.load_local(program)
+        loaded.check_has_main()
+        plan = changed(
+            SpawnPlan.of(loaded, options),
+            name=options.name or (program.name if isinstance(program, Path) else None),
+            capabilities=granted_capabilities(options),
+            lineage=current_lineage(),
+            local=UNNAMED_NODE,
+        )
+        volumes = await local_volumes(list(cast("Mapping[str, Volume]", options.dirs or {}).items()))
+        process, _ = await executor.start(plan, Limits.of(options.limits).given, volumes)
+        process.work = current_work()
+        return process
+
+
+def _checked(options: Options) -> Options:
+    """Check the options again, because names, items and secrets that an account has written were added."""
+    check_values((options := options.only(accepted_by(Kind.REMOTE_SPAWN))).given)
+    return options

@@ -21,21 +21,19 @@ from wetware.agents.options import (
     SessionSpec,
     describe_sandbox,
     limits_of_single_run,
-    run_spec_of,
-    with_defaults,
+    with_agent_limits,
 )
 from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import ClosedError, LocalError
-from wetware.sandbox.agent_limits import with_agent_defaults
+from wetware.sandbox.agent_limits import step_limits_of, with_agent_defaults
 from wetware.sandbox.core.lifecycle import State
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
-from wetware.sandbox.interpreter_spec import check_session_arguments
 from wetware.sandbox.old_guests import install_ahead_source
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
 from wetware.sandbox.run import DEFAULT_DEADLINE_SECONDS
-from wetware.sandbox.session_defaults import step_limits_of, with_default_isolation
 from wetware.sandbox.steps import StepInput, with_last_line, with_notice
+from wetware.spawn.options import Kind, Options, accepted_by, changed, parse
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
@@ -46,8 +44,9 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.commands import CommandInput
     from wetware.sandbox.files import Files
-    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
+    from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
+    from wetware.sandbox.specs import RunSpec
 
 __all__ = ["DEFAULT_IDLE_SECONDS", "AsyncSession", "Step", "StepInput", "installer_source", "run_single_step"]
 
@@ -76,9 +75,10 @@ class Step:
         return with_notice(self.result, self.notice)
 
 
-def _refuse_typed(spec: SessionSpec) -> None:
-    if spec.get("typed"):
+def _parse(spec: SessionSpec) -> Options:
+    if (options := parse(Kind.AGENT, spec, "a session")).typed:
         raise LocalError("an agent's session does not support `typed`: use a `Sandbox` with `capabilities`")
+    return options
 
 
 class AsyncSession:
@@ -98,16 +98,14 @@ class AsyncSession:
         keep: str | None = None,
         **spec: Unpack[SessionSpec],
     ) -> None:
-        check_session_arguments(spec, SessionSpec, "a session")
-        _refuse_typed(spec)
+        options = _parse(spec)
         from wetware.agents.tools import Tools  # a `Sandbox` has none
 
-        spec = with_default_isolation(spec)
-        self._spec = with_defaults(spec, node)
-        self._tools = Tools(reported_errors=spec.pop("reported_errors", ()), call_in=spec.get("call_in"))
-        spec["step_limits"] = step_limits_of(spec)
-        spec["capabilities"] = {**(spec.get("capabilities") or {}), **self._tools.capabilities}
-        self._python = node.interpreter(idle=idle, keep=keep, **cast("InterpreterSpec", spec))
+        self._options = with_agent_limits(options, node)
+        self._tools = Tools(reported_errors=options.reported_errors, call_in=options.call_in)
+        capabilities = {**(options.capabilities or {}), **self._tools.capabilities}
+        options = changed(options, step_limits=step_limits_of(options), capabilities=capabilities)
+        self._python = node.interpreter_with(options, idle, None, keep, None)
         self._python.modes = {"inline_figures": True}
         self._python.supervise()
         self._setup: dict[str, dict[str, object]] = {}
@@ -133,7 +131,7 @@ class AsyncSession:
     @property
     def description(self) -> str:
         """Tells a model which tools, packages, directories, hosts and limits its code has."""
-        return describe_sandbox(self._spec, tools=self._tools.signatures())
+        return describe_sandbox(self._options, tools=self._tools.signatures())
 
     @property
     def is_busy(self) -> bool:
@@ -184,7 +182,7 @@ class AsyncSession:
 
         async def step(python: Interpreter) -> Result:
             refusals = b""
-            source = installer_source(self._spec, command, str(given.get("cwd") or "/"))
+            source = installer_source(self._options, command, str(given.get("cwd") or "/"))
             if source and not python.guest.is_versioned:
                 restarts, installed = python.life.restarts, await python.run(source)
                 if python.life.restarts != restarts:
@@ -236,7 +234,7 @@ class AsyncSession:
         is_killed = (
             (ended is not None or not python.alive) and result.exit_code is None and result.error is None
         )
-        if is_killed and (granted := ", ".join(self._spec.get("capabilities") or ())):  # their log is lost
+        if is_killed and (granted := ", ".join(self._options.capabilities or ())):  # their log is lost
             result = with_last_line(result, f"note: calls of these may have already run: {granted}\n")
         losses = sorted(
             python.losses, key=lambda each: (not each.is_warning and each.number > before, each.is_warning)
@@ -270,7 +268,7 @@ class AsyncSession:
 
     async def _run_setup(self, python: Interpreter, source: str, values: Mapping[str, object] | None) -> None:
         # A step's deadline may be too short for the start of the interpreter.
-        seconds = max(DEFAULT_DEADLINE_SECONDS, limits_of_single_run(self._spec).deadline or 0)
+        seconds = max(DEFAULT_DEADLINE_SECONDS, limits_of_single_run(self._options).deadline or 0)
         result, _ = await self._tools.step(python.run(source, values=values, timeout=seconds))
         if not result.ok:
             self._setup_failure = truncate_middle(describe_failure(result), 1000)
@@ -305,23 +303,21 @@ def _told(loss: Loss, *, is_earlier: bool) -> str:
     return f"{when} restarted {loss.state}: {_cause_of(loss)}."
 
 
-def installer_source(spec: SessionSpec, command: str, cwd: str) -> str:
+def installer_source(options: Options, command: str, cwd: str) -> str:
     """Return the snippet that must precede a command, if any. A saved interpreter's pip may need it."""
-    return install_ahead_source(command, cwd) if spec.get("installable") and "pip" in command else ""
+    return install_ahead_source(command, cwd) if options.installable and "pip" in command else ""
 
 
 async def run_single_step(
     node: Node | RemoteNode, source: str, spec: SessionSpec, *, stdin: str, files: Mapping[str, bytes | str]
 ) -> Step:
     """Run a step in a new interpreter that ends with it."""
-    _refuse_typed(spec)
-    if spec.get("installable"):  # only a persistent interpreter can add packages
+    options = _parse(spec)
+    if options.installable:  # only a persistent interpreter can add packages
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)
-    spec = with_default_isolation(spec)
-    files = {**(spec.get("files") or {}), **files}
-    limits = limits_of_single_run(spec, node.max_deadline)
-    limits = with_agent_defaults(limits, Limits.of(spec.get("limits")).given, node.max_limits)
-    given = run_spec_of({**spec, "limits": limits, "files": files})
-    given["stdin"] = stdin
+    limits = limits_of_single_run(options, node.max_deadline)
+    limits = with_agent_defaults(limits, Limits.of(options.limits).given, node.max_limits)
+    options = changed(options, limits=limits, files={**(options.files or {}), **files}, stdin=stdin)
+    given = cast("RunSpec", options.only(accepted_by(Kind.RUN)).given)
     return Step(await node.run(Snippet(source, inline_figures=True), **given))

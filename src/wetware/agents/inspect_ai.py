@@ -16,8 +16,7 @@ from wetware.base.uninterrupted import shield
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit, is_deadline
-from wetware.sandbox.session_defaults import DEFAULT_ISOLATION
-from wetware.spawn.spec import IsolationMode
+from wetware.spawn.options import IsolationMode, Kind, Options, with_defaults
 
 with requires_extra("inspect"):
     from inspect_ai.util import (
@@ -53,7 +52,7 @@ class WetwareConfig(BaseModel, frozen=True, extra="forbid"):
     http: tuple[str, ...] = ()
     tcp: tuple[str, ...] = ()
     limits: dict[str, int | float | str] = {}
-    isolation: IsolationMode = DEFAULT_ISOLATION
+    isolation: IsolationMode = with_defaults(Options(), Kind.AGENT).isolation
     timeout: float = 600.0
 
     def __hash__(self) -> int:  # Inspect needs it, and `limits` has none

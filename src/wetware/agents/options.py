@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from wetware.agents.answers import MAX_PROMPT_CHARACTERS, encodable
 from wetware.base.distribution.unavailable_packages import ALTERNATIVES
@@ -13,11 +13,11 @@ from wetware.base.guest_protocol.installation import ANY_PACKAGE
 from wetware.base.limit_table import non_default, resolve
 from wetware.base.units import format_duration, format_size
 from wetware.capnp.runtime import Server
-from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, with_agent_defaults
-from wetware.sandbox.interpreter import InterpreterSpec
-from wetware.sandbox.run import RunSpec, with_default_limits
-from wetware.sandbox.session_defaults import step_limits_of
+from wetware.sandbox.agent_limits import AGENT_STEP_SECONDS, step_limits_of, with_agent_defaults
+from wetware.sandbox.run import with_default_limits
+from wetware.sandbox.specs import SessionSpec
 from wetware.spawn.calls.host_objects import exported, exported_method_names
+from wetware.spawn.options import Options, changed
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.data_package import package_name_of
 from wetware.wasm.runtime.wasi_setup import Directory
@@ -27,43 +27,24 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.spawner import Spawner
 
-__all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "run_spec_of"]
-__all__ += ["with_defaults"]
+__all__ = ["SessionSpec", "describe_methods", "describe_sandbox", "limits_of_single_run", "with_agent_limits"]
 
 
-class SessionSpec(InterpreterSpec, total=False):
-    """The inputs, grants and limits of an agent's session: those of `InterpreterSpec`, and the following.
-
-    The default of `isolation` is "auto".
-
-    Attributes:
-        reported_errors: More exception classes whose messages the model sees if a tool raises them.
-    """
-
-    reported_errors: Sequence[type[Exception]]
-
-
-def run_spec_of(spec: SessionSpec) -> RunSpec:
-    """Return the options without those that only a session has."""
-    own = SessionSpec.__optional_keys__ - RunSpec.__optional_keys__
-    return cast("RunSpec", {name: given for name, given in spec.items() if name not in own})
-
-
-def with_defaults(spec: SessionSpec, node: Spawner) -> SessionSpec:
+def with_agent_limits(options: Options, node: Spawner) -> Options:
     """Return the options with the limits that a new session gets on a node."""
-    limits = Limits.of(spec.get("limits"))
+    limits = Limits.of(options.limits)
     raised = with_agent_defaults(limits, limits.given, node.max_limits)
-    return {**spec, "limits": raised, "step_limits": step_limits_of(spec)}
+    return changed(options, limits=raised, step_limits=step_limits_of(options))
 
 
-def limits_of_single_run(spec: SessionSpec, max_deadline: float | None = None) -> Limits:
+def limits_of_single_run(options: Options, max_deadline: float | None = None) -> Limits:
     """Return the limits of a session that has only one step: the lower of each pair.
 
     The default deadline is lowered to `max_deadline`.
     """
-    budget, step = Limits.of(spec.get("limits")), Limits.of(spec.get("step_limits"))
+    budget, step = Limits.of(options.limits), Limits.of(options.step_limits)
     ceiling = non_default(step.given)
-    if spec.get("step_limits") is None:
+    if options.step_limits is None:
         step = budget  # with `step_limits`, a budget must not lengthen the step
     if step.deadline is None:
         ceiling["deadline"] = AGENT_STEP_SECONDS + (step.cpu or 0)
@@ -73,39 +54,39 @@ def limits_of_single_run(spec: SessionSpec, max_deadline: float | None = None) -
 
 
 def describe_sandbox(
-    spec: SessionSpec, *, tools: Sequence[str] = (), network: Sequence[str] = (), objects: Sequence[str] = ()
+    options: Options, *, tools: Sequence[str] = (), network: Sequence[str] = (), objects: Sequence[str] = ()
 ) -> str:
     """Tell a model what its code can use.
 
     Args:
-        spec: The session's options.
+        options: The session's options.
         tools: The signatures of its tools.
-        network: Its hosts, if leashes hide them in `spec`.
+        network: Its hosts, if leashes hide them in `options`.
         objects: The signatures of its capabilities, likewise.
     """
-    given = [f"the package {each}" for each in spec.get("packages") or () if isinstance(each, str)]
-    given += [f"the file {name}" for name in spec.get("files") or ()]
-    given += [f"the variable {name}" for name in spec.get("values") or ()]
-    given += _directories(spec)
-    hosts = network or [*_hosts(spec.get("http")), *_hosts(spec.get("tcp"))]
+    given = [f"the package {each}" for each in options.packages or () if isinstance(each, str)]
+    given += [f"the file {name}" for name in options.files or ()]
+    given += [f"the variable {name}" for name in options.values or ()]
+    given += _directories(options)
+    hosts = network or [*_hosts(options.http), *_hosts(options.tcp)]
     # The model needs only the host names, not the addresses that they map to.
     given += [f"network connections to {place.partition('=')[0]}" for place in hosts]
-    given += () if objects else _capabilities(spec)
+    given += () if objects else _capabilities(options)
     given += [f"the function {signature}" for signature in (*tools, *objects)]
     lines = [
         "The code runs in Python 3.14 in a sandbox, which has only:",
         *(f"- {each}" for each in ("the standard library", *given)),
         *(["A function returns its result directly, unless it is listed with `await`."] if tools else []),
         *([] if hosts else ["It has no network access."]),
-        _installable(spec),
+        _installable(options),
         "Files in the current directory and in /mnt/data can be read and written.",
-        _limits(spec),
+        _limits(options),
     ]
     return encodable("\n".join(lines))
 
 
-def _installable(spec: SessionSpec) -> str:
-    listed = [each for each in spec.get("installable") or () if package_name_of(each) not in ALTERNATIVES]
+def _installable(options: Options) -> str:
+    listed = [each for each in options.installable or () if package_name_of(each) not in ALTERNATIVES]
     if ANY_PACKAGE in listed:
         return "`pip install` can add any package that is pure Python, or has a WebAssembly wheel."
     if listed:
@@ -125,8 +106,8 @@ def describe_methods(name: str, thing: object) -> list[str]:
     return lines
 
 
-def _capabilities(spec: SessionSpec) -> Iterator[str]:
-    for name, thing in (spec.get("capabilities") or {}).items():
+def _capabilities(options: Options) -> Iterator[str]:
+    for name, thing in (options.capabilities or {}).items():
         is_ours = any(each.__module__.startswith("wetware.") for each in type(thing).__mro__)
         is_exported = isinstance(thing, Server) and exported_method_names(thing) is not None
         # A leash hides its target, and creating an instance of a class could have effects.
@@ -136,8 +117,8 @@ def _capabilities(spec: SessionSpec) -> Iterator[str]:
             yield from (f"the function {signature}" for signature in describe_methods(name, thing))
 
 
-def _directories(spec: SessionSpec) -> Iterator[str]:
-    dirs = spec.get("dirs") or ()
+def _directories(options: Options) -> Iterator[str]:
+    dirs = options.dirs or ()
     for path, given in dirs.items() if isinstance(dirs, Mapping) else ((each.guest, each) for each in dirs):
         if isinstance(given, Directory | Path):
             is_writable = isinstance(given, Directory) and given.writable
@@ -158,12 +139,12 @@ def _hosts(grant: object) -> Sequence[str]:
     return ["the hosts that the operator permits"]
 
 
-def _limits(spec: SessionSpec) -> str:
-    budget = Limits.of(spec.get("limits"))
-    output = with_default_limits(limits_of_single_run(spec)).output or 0
+def _limits(options: Options) -> str:
+    budget = Limits.of(options.limits)
+    output = with_default_limits(limits_of_single_run(options)).output or 0
     text = (
         f"Each step has {format_size(budget.memory)} of memory, {format_size(output)} of output, "
-        f"{_times(with_default_limits(spec.get('step_limits')))}."
+        f"{_times(with_default_limits(options.step_limits))}."
     )
     if times := _times(budget):
         text += f" A whole session has {times}."

@@ -38,11 +38,12 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import pack_image, to_sendable, unpack_images
 from wetware.capnp.rpc.handler_task import ends_program
 from wetware.errors import LocalError
-from wetware.sandbox.call_places import CallIn, CallPlace
+from wetware.sandbox.call_places import CallPlace
 from wetware.spawn.calls.call_errors import REPORTED_ERRORS
 from wetware.spawn.calls.callers import is_interruption, run_in_context
 from wetware.spawn.calls.shielding import marks_of
 from wetware.spawn.calls.typed import check_not_fixed
+from wetware.spawn.options import CallIn
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping

@@ -1,9 +1,9 @@
 """`Sandbox`, `AsyncSandbox` and `BlockingClient`: wetware without a node or an event loop of one's own.
 
-`async_sandbox.py` defines the options and methods of a sandbox, and `handles.py` its files and commands. Each
-method passes its work to a backend (`backends.py`), which is either a session that this program drives
-(`sandbox/`) or a sandbox that the cluster keeps (`kept/`). `placement.py` turns the option `cluster` into a
-node and an event loop.
+`async_sandbox.py` defines a sandbox's methods, and `handles.py` its files and commands. Each method passes
+its work to a backend (`backends.py`), which is either a session that this program drives (`sandbox/`) or a
+sandbox that the cluster keeps (`kept/`). `placement.py` turns the option `cluster` into a node and an event
+loop. The constructor, in `sandbox_options.py`, is generated from `spawn/options.py`.
 
 `blocking_form.py` derives blocking methods from async ones. `sandbox.py` uses it for `Sandbox`, and
 `blocking_client.py` for `BlockingClient`. Both can share one connection (`shared_client.py`).

@@ -10,10 +10,11 @@ import logging
 import os
 from contextlib import AsyncExitStack, nullcontext, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, Never, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack, cast
 
 from wetware.api.handles import AsyncCommands, SandboxFiles
 from wetware.api.placement import Cluster, Placement
+from wetware.api.sandbox_options import SandboxConstructor, SandboxOptions
 from wetware.api.shared_client import close_soon, wait_for_dropped
 from wetware.base.keyword_arguments import check_names
 from wetware.base.uninterrupted import uninterrupted
@@ -21,70 +22,30 @@ from wetware.blocking import call_on, close_at_exit
 from wetware.errors import ClosedError, LocalError, RemoteError, SandboxBusyError, WetwareError
 from wetware.sandbox.core.losses import notice_of
 from wetware.sandbox.function_calls import call_function
-from wetware.sandbox.interpreter_spec import InterpreterSpec, check_session_arguments
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.sandbox.steps import StepInput, with_notice
+from wetware.spawn.options import Kind, Options, parse
 from wetware.wasm.isolation.fork_server_start import starting_ahead
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
-    from pathlib import Path
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.api.backends import Backend
-    from wetware.base.limit_table import LimitSpec
-    from wetware.base.typed_values.envelope import Typed
-    from wetware.sandbox.call_places import CallIn
     from wetware.sandbox.files import Files
     from wetware.sandbox.ports import Forwards
     from wetware.sandbox.result import Result
-    from wetware.schema.capstore_capnp import CapStore
-    from wetware.services.outbound.grants import HttpGrant, TcpGrant
-    from wetware.spawn.spec import Dirs, IsolationMode
-    from wetware.spawn.usage import Usage
-    from wetware.wasm.limits import Limits
 
-__all__ = ["AUTO", "CALLER", "AsyncSandbox", "SandboxOptions", "given_options"]
+__all__ = ["AsyncSandbox", "SandboxOptions"]
 
 _T = TypeVar("_T")
-_OWN_OPTIONS: Final = frozenset({"name", "expires", "cluster", "template", "id"})
 _INSTALL_SECONDS: Final = 600.0
 
 _log = logging.getLogger("wetware.sandbox")
 
 
-class SandboxOptions(InterpreterSpec, total=False):
-    """The parameters of `Sandbox`, for a dictionary of them."""
-
-    expires: float | str | None
-    cluster: Cluster | None
-    template: str | None
-    id: str | None
-
-
-class _Default(str):
-    """A default that a signature shows, but that differs from the same text as an argument."""
-
-    __slots__ = ()
-
-
-AUTO: Final[IsolationMode] = cast("IsolationMode", _Default("auto"))
-CALLER: Final[CallIn] = cast("CallIn", _Default("caller"))
-
-
-def given_options(arguments: Mapping[str, object]) -> SandboxOptions:
-    """Return the options that a caller has given, from the local variables of a sandbox's constructor."""
-    defaults = AsyncSandbox.__init__.__kwdefaults__ or {}
-    given = {name: arguments[name] for name, default in defaults.items() if arguments[name] is not default}
-    return cast("SandboxOptions", given | cast("dict[str, object]", arguments["options"]))
-
-
-def _spec_of(options: SandboxOptions) -> InterpreterSpec:
-    return cast("InterpreterSpec", {key: value for key, value in options.items() if key not in _OWN_OPTIONS})
-
-
-def _check_options(options: SandboxOptions) -> None:
-    check_session_arguments(_spec_of(options), SandboxOptions, "Sandbox")
+def _check_identity(options: Mapping[str, object]) -> None:
+    """Check the options that say which sandbox it is."""
     given = {name for name, value in options.items() if value is not None}
     for name in {"name", "id", "template"} & given:
         from wetware.kept.records import check_key  # a default sandbox starts without it
@@ -181,7 +142,7 @@ class _Core:
                 await self.placement.leave(self)
 
 
-class AsyncSandbox:
+class AsyncSandbox(SandboxConstructor):
     """A Python interpreter, a shell and files for untrusted code. Use it with `async with`, or `close` it.
 
     If its interpreter ends, another one continues with its files. The next `run` then has `Result.losses`,
@@ -193,46 +154,16 @@ class AsyncSandbox:
         name: Its name, or None.
     """
 
-    def __init__(
-        self,
-        *,
-        name: str | None = None,
-        expires: float | str | None = None,
-        cluster: Cluster | None = None,
-        template: str | None = None,
-        id: str | None = None,  # noqa: A002 - a released name
-        values: Mapping[str, object] | None = None,
-        typed: Typed = None,
-        files: Mapping[str, bytes | str] | None = None,
-        env: Mapping[str, str] | None = None,
-        args: Sequence[str] = (),
-        packages: Sequence[str | Path] = (),
-        imports: Sequence[str] = (),
-        installable: Sequence[str] = (),
-        capabilities: Mapping[str, object] | None = None,
-        call_in: CallIn | None = CALLER,
-        dirs: Dirs = None,
-        http: HttpGrant = None,
-        tcp: TcpGrant = None,
-        executor: bool | Literal["cluster", "all"] = False,
-        cap_store: bool | CapStore = False,
-        limits: Limits | LimitSpec | None = None,
-        step_limits: Limits | LimitSpec | None = None,
-        pool_processes: int | None = None,
-        usage: Usage | None = None,
-        isolation: IsolationMode = AUTO,
-        isolation_label: str | None = None,
-        **options: Never,
-    ) -> None:
-        given = given_options(locals())
-        _check_options(given)
-        is_kept = given.get("template") is not None or given.get("id") is not None
-        placement = Placement(given.get("cluster"), needs_cluster=is_kept)
-        self.name = given.get("name")
-        self._core = _Core(placement, partial(_start_backend, placement, given))
-        self._typed = typed
-        self._is_stored = self.name is not None or given.get("id") is not None
-        self._may_install = is_kept or bool(given.get("installable"))
+    def _create(self, given: Mapping[str, object]) -> None:
+        options = parse(Kind.SANDBOX, given, "Sandbox")
+        _check_identity(given)
+        is_kept = options.template is not None or options.id is not None
+        placement = Placement(cast("Cluster | None", options.cluster), needs_cluster=is_kept)
+        self.name = options.name
+        self._core = _Core(placement, partial(_start_backend, placement, options))
+        self._typed = options.typed
+        self._is_stored = self.name is not None or options.id is not None
+        self._may_install = is_kept or bool(options.installable)
 
     @property
     def id(self) -> str:
@@ -280,7 +211,7 @@ class AsyncSandbox:
         An exception, a timeout or another limit gives a result that is not `ok`. `stderr` describes any
         `losses`. `sys.exit` ends only this code, with its exit code. Cancelling the call interrupts the code.
         """
-        check_names(given, StepInput, "run")
+        check_names(given, StepInput.__annotations__, "run")
 
         async def run(on_output: Callable[[str], object] | None) -> Result:
             inputs: StepInput = {**given, "on_output": on_output}
@@ -382,29 +313,27 @@ class AsyncSandbox:
             close_soon(core.placement.loop, core.close)
 
 
-async def _start_backend(placement: Placement, options: SandboxOptions) -> Backend:
-    name = options.get("name")
-    if options.get("id") or options.get("template") is not None:
+async def _start_backend(placement: Placement, options: Options) -> Backend:
+    name = options.name
+    if options.id or options.template is not None:
         return await _start_kept_backend(placement, options)
     if name is not None:
         await wait_for_dropped()
-    needs_worker = placement.is_background_node and options.get("isolation") != "shared"
+    needs_worker = placement.is_background_node and (options.is_isolated or options.isolation_label)
     with starting_ahead() if needs_worker else nullcontext():
         from wetware.api.backends import SessionBackend  # it is slow to import, so the fork server goes first
 
-        return await SessionBackend.open(placement.node, name, options.get("expires"), _spec_of(options))
+        return await SessionBackend.open(placement.node, options)
 
 
-async def _start_kept_backend(placement: Placement, options: SandboxOptions) -> Backend:
+async def _start_kept_backend(placement: Placement, options: Options) -> Backend:
     from wetware.api.backends import KeptBackend  # see `_start_backend`
 
-    if sandbox := options.get("id"):
+    if sandbox := options.id:
         info = await (await placement.client()).sandboxes[sandbox].info()
-        return KeptBackend(placement.client, info, is_temporary=False, typed=options.get("typed"))
-    template = cast("str", options.get("template"))
-    return await KeptBackend.create(
-        placement.client, template, options.get("name"), options.get("env"), options.get("typed")
-    )
+        return KeptBackend(placement.client, info, is_temporary=False, typed=options.typed)
+    template = cast("str", options.template)
+    return await KeptBackend.create(placement.client, template, options.name, options.env, options.typed)
 
 
 def _checked(result: Result, problem: str) -> Result:

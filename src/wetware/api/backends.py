@@ -15,13 +15,14 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, Literal, Protocol, Self, Unpack
 
 from wetware.errors import LocalError, SandboxBusyError, WetwareError
+from wetware.sandbox.agent_limits import step_limits_of
 from wetware.sandbox.core.lifecycle import Saving
 from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
-from wetware.sandbox.session_defaults import step_limits_of, with_default_isolation
 from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.sandbox.typed_runs import typed_request, typed_result
+from wetware.spawn.options import Options, changed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.node import Node
     from wetware.sandbox.commands import Commands
     from wetware.sandbox.files import Files
-    from wetware.sandbox.interpreter import Interpreter, InterpreterSpec
+    from wetware.sandbox.interpreter import Interpreter
     from wetware.sandbox.result import Result
     from wetware.sandbox.steps import StepInput
     from wetware.schema.sandbox_capnp import Ports
@@ -100,19 +101,12 @@ class SessionBackend:
         self._requests = python.supervise(before_request=self._raise_losses).requests
 
     @classmethod
-    async def open(
-        cls,
-        find_node: Callable[[], Awaitable[Node | RemoteNode]],
-        name: str | None,
-        expires: float | str | None,
-        spec: InterpreterSpec,
-    ) -> Self:
-        """Start or resume a session, with the defaults of an agent's."""
-        given = with_default_isolation(spec.copy())
-        given["step_limits"], given["call_in"] = step_limits_of(given), spec.get("call_in") or "caller"
+    async def open(cls, find_node: Callable[[], Awaitable[Node | RemoteNode]], options: Options) -> Self:
+        """Start or resume a session, with the limits of an agent's."""
+        name, given = options.name, changed(options.without(("name",)), step_limits=step_limits_of(options))
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
-        python = node.interpreter(idle=idle, keep=name, expires=expires, **given)
-        directory = (spec.get("env") or {}).get("PWD", "")
+        python = node.interpreter_with(given, idle, None, name, options.expires)
+        directory = (options.env or {}).get("PWD", "")
         python.modes = {
             "inline_figures": True,
             "directory": directory,

@@ -17,7 +17,6 @@ from wetware.api.blocking_form import Blocking, blocking, ready
 from wetware.api.callback_threads import adopt_callback, wait_with_callbacks
 from wetware.blocking import run_in_background, with_async_grants
 from wetware.client.actors import start_remote_actor
-from wetware.client.remote import RemoteActorSpec
 from wetware.client.remote_process import RemoteProcess
 from wetware.errors import LocalError
 from wetware.spawn.actor_help import ActorDoc, ActorMethod
@@ -79,7 +78,7 @@ def start_blocking_actor(
         if isinstance(granted := options.get("capabilities"), Mapping):
             options["capabilities"] = {name: _adopt_grant(each) for name, each in granted.items()}
         conventions = Conventions(adopt=adopt_callback, wrap=_Origin(owner))
-        actor = await start_remote_actor(spawn, kind, arguments, options, RemoteActorSpec, conventions)
+        actor = await start_remote_actor(spawn, kind, arguments, options, conventions)
         return BlockingActor(actor)
 
     return wait_with_callbacks(start)

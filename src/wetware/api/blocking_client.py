@@ -156,7 +156,7 @@ class BlockingClient(Blocking[ClusterClient]):
     def __init__(
         self, peers: str | Address | Iterable[Address | str] = (), **options: Unpack[ConnectOptions]
     ) -> None:
-        check_names(options, ConnectOptions, "BlockingClient")
+        check_names(options, ConnectOptions.__annotations__, "BlockingClient")
         self.connection = SharedClient(partial(connect, peers, **options))
         self.connection.join(user := object())
         self._leave = partial(self.connection.leave, user)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import WetwareError
 from wetware.sandbox.packages import bundle_with_packages
 from wetware.spawn.actors import process_of, start_actor
+from wetware.spawn.options import Kind
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -27,18 +28,19 @@ async def start_remote_actor(
     factory: object,
     args: Sequence[object],
     options: Mapping[str, object],
-    declared: type,
     conventions: Conventions | None = None,
 ) -> Actor[RemoteProcess]:
     """Like `start_actor`. Unless the actor is detached, inherit its output, and hold it until it ends."""
     if options.get("detached"):
-        return await start_actor(spawn, factory, args, options, declared, bundle_with_packages, conventions)
+        return await start_actor(
+            spawn, factory, args, options, Kind.REMOTE_SPAWN, bundle_with_packages, conventions
+        )
 
     async def spawn_with_output(program: bytes, **spec: object) -> RemoteProcess:
         return await spawn(program, **{"stdout": "inherit", "stderr": "inherit", **spec})
 
     actor = await start_actor(
-        spawn_with_output, factory, args, options, declared, bundle_with_packages, conventions
+        spawn_with_output, factory, args, options, Kind.REMOTE_SPAWN, bundle_with_packages, conventions
     )
     hold = asyncio.create_task(_hold(process_of(actor)), name="hold an actor")
     _holds.add(hold)

@@ -11,10 +11,9 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypedDict, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Final, TypeVar, Unpack, cast
 
 from wetware.base.guest_protocol.turns import OWN_CLASS_GRANT, SHOW_METHOD, checked_key
-from wetware.base.keyword_arguments import check_names
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.durable_actors import ACTORS_CAPABILITY
 from wetware.durable_actors.caller import Caller
@@ -26,23 +25,20 @@ from wetware.durable_actors.handle import DurableActor, call_method
 from wetware.durable_actors.wire import read_response, request_fields
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema import actors_capnp as wire
-from wetware.spawn.arguments import check_values
 from wetware.spawn.calls.call_errors import checked_errors
 from wetware.spawn.calls.handles import Conventions
+from wetware.spawn.options import Kind, Role, check_values, parse, with_role
 from wetware.work.grant_spec import describe_actor
+from wetware.work.specs import ActorClassSpec
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
     from datetime import timedelta
-    from pathlib import Path
     from typing import Protocol
 
-    from wetware.base.limit_table import LimitSpec
     from wetware.base.typed_values.envelope import Typed
     from wetware.durable_actors.core.turn import Request
     from wetware.durable_actors.deployment import Deployer
-    from wetware.spawn.spec import IsolationMode
-    from wetware.wasm.limits import Limits
     from wetware.work.access import Access
     from wetware.work.sessions import NodeSession, RequestSender
 
@@ -61,33 +57,6 @@ T = TypeVar("T")
 
 _SHOWS_DETAILS: Final = 1
 """Any `Conventions.secret` makes a reply's traceback the cause of its exception. It is not sent."""
-
-
-class ActorClassSpec(TypedDict, total=False):
-    """The rights and limits of a class's processes. They are those of a service (`ServiceSpec`).
-
-    Attributes:
-        env: the complete environment.
-        secrets: further environment variables, each with the name of the secret that provides its value.
-        limits: the limits of each process. One process runs many turns, one at a time.
-        isolation: "process" to run each process in its own operating-system process.
-        isolation_label: only work with the same label shares an operating-system process.
-        network: whether to pass on the HTTP and TCP access that the node grants to this account.
-        secret_headers: request headers that the class never sees, as `{HOST: {HEADER: SECRET}}`.
-        capabilities: what methods can reach with `granted`, such as a worker's name, or another class.
-        call_timeout: how long a method's call waits for a worker, or for one turn of a busy key; 15 seconds
-            by default.
-    """
-
-    env: Mapping[str, str]
-    secrets: Mapping[str, str]
-    limits: Limits | LimitSpec
-    isolation: IsolationMode
-    isolation_label: str
-    network: bool
-    secret_headers: Mapping[str, Mapping[str, str]]
-    capabilities: Mapping[str, object]
-    call_timeout: float | str | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,7 +199,6 @@ class Actors:
         where: Sequence[str] = (),
         turn_timeout: float | str | timedelta = MAX_TURN_SECONDS,
         errors: Collection[type[Exception]] = (),
-        packages: Sequence[str | Path] = (),
         **spec: Unpack[ActorClassSpec],
     ) -> ActorClass:
         """Deploy or update a class, and wait until its calls run this code. Its keys keep their states.
@@ -245,14 +213,12 @@ class Actors:
             where: the conditions that a node must meet to run a replica, such as "gpu=yes".
             turn_timeout: the time after which a call fails and its process is killed; at most five minutes.
             errors: the exception classes whose class and fields reach a caller that lists them too.
-            packages: what the class may import besides the standard library, as for a run.
-            **spec: the rights and limits of its processes: see `ActorClassSpec`.
+            **spec: the packages, rights and limits of its processes: see `ActorClassSpec`.
 
         Raises:
             LocalError: the class cannot be sent or stored, or an argument is invalid; the message says why.
             RemoteError: the class cannot start. An update is then rolled back.
         """
-        check_names(spec, ActorClassSpec, "register")
         deployment = await build_deployment(
             kind,
             name=name,
@@ -260,7 +226,6 @@ class Actors:
             where=where,
             turn_timeout=turn_timeout,
             errors=errors,
-            packages=packages,
             **spec,
         )
         await self._deploy(deployment)
@@ -416,24 +381,23 @@ async def build_deployment(
     where: Sequence[str] = (),
     turn_timeout: float | str | timedelta = MAX_TURN_SECONDS,
     errors: Collection[type[Exception]] = (),
-    packages: Sequence[str | Path] = (),
     **spec: Unpack[ActorClassSpec],
 ) -> Deployment:
     """Check the arguments of `Actors.register`, and build the class's program. This makes no request."""
     from wetware.durable_actors.program import build_program, check_durable, read_only_methods
 
+    options = parse(Kind.DURABLE_ACTOR, spec, "register")
     methods = read_only_methods(check_durable(kind))
     name = checked_class_name(kind.__name__ if name is None else name)
     if replicas is not None and (type(replicas) is not int or replicas < 1):
         raise LocalError(f"invalid number of replicas {replicas!r:.60}: use an integer from 1")
     settings = ClassSettings.read({"read_only": methods, "turn_timeout": turn_timeout})
-    check_values({"capabilities": spec.get("capabilities")})
-    capabilities = spec.get("capabilities") or {}
+    capabilities = options.capabilities or {}
     if OWN_CLASS_GRANT in capabilities:
         raise LocalError(f"the capability name {OWN_CLASS_GRANT!r} is reserved: choose another")
     actor_grants = [variable for variable, held in capabilities.items() if describe_actor(variable, held)]
-    program = await build_program(kind, checked_errors(errors), packages, actor_grants)
-    return Deployment(name, program, settings, replicas, where, spec)
+    program = await build_program(kind, checked_errors(errors), options, actor_grants)
+    return Deployment(name, program, settings, replicas, where, options.without(with_role(Role.IN_PROGRAM)))
 
 
 def actors_through(client: RequestSender, access: Access, loop: FindLoop | None = None) -> Actors:

@@ -22,7 +22,8 @@ from wetware.spawn.sent_source.class_source import files_for_classes
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from pathlib import Path
+
+    from wetware.spawn.options import Options
 
 __all__ = ["build_program", "check_durable", "read_only_methods"]
 
@@ -107,18 +108,20 @@ def read_only_methods(kind: type) -> list[str]:
 
 
 async def build_program(
-    kind: type, errors: Sequence[type], packages: Sequence[str | Path], actor_grants: Sequence[str]
+    kind: type, errors: Sequence[type], options: Options, actor_grants: Sequence[str]
 ) -> bytes:
     """Return the program that runs a class's turns (`guest/turns/program.py`). Raises `WetwareError`."""
     classes = [kind, *map(checked_class, errors)]
-    files = files_for_classes(classes, has_packages=bool(packages))
+    files = files_for_classes(classes, has_packages=bool(options.packages))
     modules = sorted(path.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for path in files)
     names = [[each.__module__, each.__name__] for each in classes]
     main = '__import__("wetware.guest.turns.program").guest.turns.program.main'
     call = f"{main}({names!a}, {modules!a}, {sorted(actor_grants)!a})\n"
-    files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + call.encode()
-    if packages:
-        from wetware.sandbox.packages import files_of_packages  # it loads the code that runs pip
+    # A node that cannot preload them for an isolated process only logs that.
+    imports = "".join(f"__import__({each!a})\n" for each in options.imports or ())
+    files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + (imports + call).encode()
+    if options.packages or options.imports:
+        from wetware.sandbox.packages import bundle_with_packages  # it loads the code that runs pip
 
-        files = await files_of_packages(packages) | files
+        return await bundle_with_packages(files, options.packages, options.imports)
     return zip_archive(files)

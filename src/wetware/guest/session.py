@@ -45,10 +45,12 @@ from wetware.schema.process_capnp import Events
 from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
-from wetware.spawn.arguments import check_arguments, refuse_callable
 from wetware.spawn.calls.exports import Proxy
+from wetware.spawn.node_support import VOLUME_PREFIX
+from wetware.spawn.option_checks import refuse_callable
+from wetware.spawn.options import Kind, changed, parse
 from wetware.spawn.output_copy import copy_inherited_output, finish_copying
-from wetware.spawn.spec import VOLUME_PREFIX, ActorSpec, SpawnSpec
+from wetware.spawn.spec import ChildActorSpec, ChildSpec
 from wetware.spawn.tree_status import REPORT_SENDERS, TreeStatus
 from wetware.spawn.wire import new_spawn_request, offered_capability
 
@@ -65,23 +67,6 @@ LOGIN_TIMEOUT_SECONDS: Final = 15.0
 """How long the host may take to respond to the login."""
 Handler = Callable[[], Awaitable[None] | None]
 ChildProgram = bytes | str | os.PathLike[str] | None
-
-
-class ChildSpec(SpawnSpec, total=False):
-    """The arguments of `Host.spawn` beyond `SpawnSpec`. By default, a child inherits stdout and stderr.
-
-    Attributes:
-        cid: The CID of a program that the host already has, instead of its bytes.
-        link: Whether to link the child to this process before it starts, so that when either process ends,
-            the other ends too.
-    """
-
-    cid: bytes | None
-    link: bool
-
-
-class ChildActorSpec(ChildSpec, ActorSpec, total=False):
-    """The options of `Host.actor`."""
 
 
 class NotGrantedError(LocalError):
@@ -221,32 +206,31 @@ class Host:
         from wetware.spawn.actors import start_actor
 
         spawn = partial(self.spawn, node=node, where=where, stdout="inherit", stderr="inherit")
-        return await start_actor(spawn, kind, arguments, spec, ChildActorSpec)
+        return await start_actor(spawn, kind, arguments, spec, Kind.GUEST_SPAWN)
 
     async def _spawn_on(self, peer: str, program: ChildProgram, spec: ChildSpec) -> Process:
-        check_arguments(spec, ChildSpec)
+        options = parse(Kind.GUEST_SPAWN, spec, "spawn")
         refuse_callable(program)
         if isinstance(program, str | os.PathLike):
-            spec.setdefault("name", Path(program).name)
+            options = options if "name" in options.given else changed(options, name=Path(program).name)
             program = Path(program).read_bytes()  # noqa: ASYNC240 - a guest's threads do not run in parallel
-        if capabilities := spec.get("capabilities"):
-            spec["capabilities"] = {
-                name: await resolve_granted_object(held) for name, held in capabilities.items()
-            }
-        request = new_spawn_request(spec, self, output="null" if peer else "inherit", inherits=not peer)
+        if options.capabilities:
+            held = {name: await resolve_granted_object(each) for name, each in options.capabilities.items()}
+            options = changed(options, capabilities=held)
+        request = new_spawn_request(options, self, output="null" if peer else "inherit", inherits=not peer)
         if peer:
             request.node = peer
         if program is not None:
             request.program.bytecode = program
         else:
-            request.program.cid = spec.get("cid") or await self._own_program_cid()
+            request.program.cid = options.cid or await self._own_program_cid()
         spawned = self.executor.spawn(request=request)
         results = await await_or_undo(spawned, spawned.process.kill)
         child = Process(results.process)
         child.pid, child.peer = results.started.pid, peer
         if peer:
             child.node_name = self.cluster.names.get(peer, "")
-            copy_inherited_output(child, spec)
+            copy_inherited_output(child, options)
         return child
 
     def volume(self, name: str) -> Volume:

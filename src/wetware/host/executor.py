@@ -57,6 +57,7 @@ from wetware.process.stimuli import (
 from wetware.process.table import ProcessTable
 from wetware.process.views import subtree
 from wetware.services.outbound.grants import guest_network_for
+from wetware.spawn.options import Role
 from wetware.spawn.process_info import ProcessInfo
 from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.waiting import deadline_excluding_approval_waits
@@ -183,7 +184,7 @@ class Executor:
 
         Raises the errors documented on `Spawn`, `LimitError` (memory) and `LocalError`.
         """
-        program, link = plan["program"], plan.get("link")
+        program, link = plan.program, plan.link
         if self._closed:
             raise ClosedError("cannot start a process: the executor is closed")
         if not self._engine.is_self_or_companion(program.engine):
@@ -191,44 +192,44 @@ class Executor:
                 "this program was loaded by another node, or before a restart; "
                 "load the program again on this node"
             )
-        if program.only_serves and "requests" not in plan:
+        if program.only_serves and plan.requests is None:
             raise LocalError(
                 "this component only handles HTTP requests: give it an address with --serve or serve="
             )
         if link is not None:
             self.check_is_local(link)
-        limits = Limits.of(plan.get("limits"))
+        limits = Limits.of(plan.limits)
         imported = () if program.functions is None else _imported_capabilities(plan, program.functions)
         committed, counted = program.initial_memory_charge(limits.memory)  # raises if the memory cannot fit
         check_recursion_headroom()
-        connect, kind = plan.get("connect"), plan.get("channel", "auto")
+        connect, kind = plan.connect, plan.channel
         channel = new_channel(kind, program)
-        stdin = self._streams.input(plan.get("stdin", "closed"))
+        stdin = self._streams.input("closed" if plan.stdin is None else plan.stdin)
         outputs: list[Output] = []
         process: Process | None = None
         wasi: WasiSetup | None = None
         begun = False
         try:
             writer = object()  # identifies both streams' lines, so that they do not mix with other processes'
-            outputs.append(self._streams.output(plan.get("stdout", "inherit"), 1, writer))
-            outputs.append(self._streams.output(plan.get("stderr", "inherit"), 2, writer))
+            outputs.append(self._streams.output(plan.stdout or "inherit", 1, writer))
+            outputs.append(self._streams.output(plan.stderr or "inherit", 2, writer))
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
             process.above = self._ancestor_usages(plan)
-            dirs = normalize_granted_directories(plan.get("dirs"))
+            dirs = normalize_granted_directories(plan.dirs)
             if (program.uses_native_wasi or dirs) and process.launch is None:
                 cid = str(process.cid)
                 words = ("", "", cid, *process.args) if process.numbered else (process.name, *process.args)
-                wasi = WasiSetup(words, plan.get("env"), dirs)
+                wasi = WasiSetup(words, plan.env, dirs)
             fiber = self._create_fiber(process, plan, limits, (stdin, outputs[0], outputs[1]), wasi)
             fiber.committed, fiber.counted = committed, counted
-            capabilities = plan.get("capabilities")
+            capabilities = plan.capabilities
             if capabilities:  # each process has its own names and sockets
                 fiber.network = guest_network_for(capabilities, process.usages, self.memory)
                 fiber.deadline = deadline_excluding_approval_waits(
                     limits.deadline, _distinct(capabilities.values())
                 )
                 # A trace lists the messages on the connection, so a traced process must send its calls there.
-                if imported or (connect is not None and not plan.get("trace")):
+                if imported or (connect is not None and not plan.trace):
                     if imported and not program.can_talk:
                         capabilities = {name: capabilities[name] for name in imported}
                     if isinstance(fiber, Fiber):
@@ -238,13 +239,13 @@ class Executor:
             if channel is not None:
                 # Without a grant, descriptor 3 behaves as on other WASI hosts until the program uses it for
                 # RPC.
-                late = kind == "auto" and connect is not None and not _grants_any_capability(plan)
+                late = kind == "auto" and connect is not None and not plan.having(Role.GRANT)
                 fiber.connect(channel, listening=not channel.connected, late=late)
-            parent = plan.get("parent") or INIT_PID
+            parent = plan.parent or INIT_PID
             if process.launch is not None:
                 process.join_sandbox(_process_of(parent))
             ppid, under = (parent.pid, parent.entry) if isinstance(parent, Process) else (parent, None)
-            linked, by, owner = None if link is None else link.entry, plan.get("by"), plan.get("owner")
+            linked, by, owner = None if link is None else link.entry, plan.by, plan.owner
             spawn = Spawn(
                 ppid, time.time(), process, by, linked, (), limits.children, owner, under, limits.budget
             )
@@ -277,7 +278,7 @@ class Executor:
 
     def add_worker_subprocess(self, root: Process, fiber: IsolatedGuest, words: Sequence[str]) -> None:
         """Enter a subprocess that runs in the worker of `root`. Raises the errors documented on `Spawn`."""
-        plan: SpawnPlan = {"program": fiber.program, "name": words[0], "args": words[1:]}
+        plan = SpawnPlan(program=fiber.program, name=words[0], args=words[1:])
         fiber.owner = process = Process(self, plan, fiber.inputs[0], fiber.outputs[1], fiber.outputs[2], None)
         process.fiber, process.root = fiber, root
         self.apply(Spawn(root.pid, time.time(), process, root.entry, parent=root.entry))
@@ -293,7 +294,7 @@ class Executor:
         The counters come from the spawn arguments, from the parent process, and from the process that
         requested the spawn, which may differ from the parent.
         """
-        given, parent, by = plan.get("usage"), plan.get("parent"), plan.get("by")
+        given, parent, by = plan.usage, plan.parent, plan.by
         if given is None and by is None and (parent is None or parent == INIT_PID):
             return ()
         if isinstance(parent, int):
@@ -313,7 +314,7 @@ class Executor:
         wasi: WasiSetup | None,
     ) -> Fiber | IsolatedGuest:
         """Create the engine's execution context (fiber) for a new process."""
-        program, isolated = plan["program"], plan.get("isolated")
+        program, isolated = plan.program, plan.isolated
         fiber: Fiber | IsolatedGuest
         if isolated is None:
             fiber = self._ahead.take_or_create_fiber(program, limits, streams, wasi, process)
@@ -325,8 +326,8 @@ class Executor:
             fiber.total_bytes = program.budget(limits.memory).memory_at_first
             fiber.open_sandbox = partial(_open_isolated_sandbox, process)
         process.fiber = fiber
-        if requests := plan.get("requests"):
-            fiber.attach_request_stream(requests, plan.get("application", ""))
+        if requests := plan.requests:
+            fiber.attach_request_stream(requests, plan.application)
         elif program.functions is not None and program.functions.exports:
             from wetware.host.exports import offer_exports  # loads the RPC layer
 
@@ -663,25 +664,20 @@ def _open_isolated_sandbox(process: Process) -> None:
 
 def _imported_capabilities(plan: SpawnPlan, functions: OwnFunctions) -> Collection[str]:
     """Return the names of the capabilities that a component's imports call. Raises `LocalError`."""
-    if plan.get("trace") and (functions.imports or functions.exports):
+    if plan.trace and (functions.imports or functions.exports):
         raise LocalError(
             "the calls of a component's own functions cannot be traced; use a leash with `record`"
         )
-    names = functions.required_capabilities(plan.get("capabilities") or ())
-    if names and plan.get("isolated") is not None:
+    names = functions.required_capabilities(plan.capabilities or ())
+    if names and plan.isolated is not None:
         from wetware.wasm.isolation.relayed_calls import MAX_NAMES  # most nodes never need it
 
-        if plan["program"].can_talk or len(names) > MAX_NAMES:
+        if plan.program.can_talk or len(names) > MAX_NAMES:
             raise LocalError(
                 f"an isolated component cannot import more than {MAX_NAMES} capabilities, or any together "
                 "with ww:guest/host; remove some of its imports"
             )
     return names
-
-
-def _grants_any_capability(plan: SpawnPlan) -> bool:
-    """Return whether a process is granted any capability."""
-    return bool(plan.get("capabilities") or plan.get("executor") or plan.get("cap_store") or plan.get("view"))
 
 
 def _is_short_lived(fiber: Fiber | IsolatedGuest) -> bool:

@@ -16,6 +16,7 @@ Invariants:
    process starts once the previous one has its session.
 6. A capability to a local process is recognised when it is passed back. A link to a process on another node
    goes through that node.
+7. `start` applies the holder's isolation, limits and revocation. Requests and the node's jobs both use it.
 """
 
 from __future__ import annotations
@@ -42,14 +43,16 @@ from wetware.host.handle_charge import charge_for
 from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.process_streams import with_retention
 from wetware.host.spawn_limits import limits_for_spawn
+from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_EndedResults, Executor_PsResults, Executor_Server, Limits
 from wetware.schema.inheritance_capnp import Inheritable_Server
 from wetware.services.reuse_labels import combined_label
 from wetware.services.volumes import MAX_DIRECTORIES, local_volumes
 from wetware.spawn.lineage import Lineage
+from wetware.spawn.options import Options, Role, changed
 from wetware.spawn.process_info import exit_reason_fields, info_fields
-from wetware.spawn.wire import decode_spawn_arguments, session_arguments
+from wetware.spawn.wire import decode_options, session_options
 from wetware.spawn.wire_limits import decode_limits
 from wetware.wasm.binary.cid import Cid
 from wetware.wasm.compiling.spawner import Spawner
@@ -69,9 +72,9 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
     from wetware.host.sandbox_capability import SandboxFacade
-    from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.owner import Owner
     from wetware.schema.core_capnp import (
+        Executor,
         Executor_DescribeResults_Fields,
         Executor_LinkModulesResults_Fields,
         Session,
@@ -81,12 +84,13 @@ if TYPE_CHECKING:
     )
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
+    from wetware.services.volumes import VolumeServer
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.limits import Limits as ProcessLimits
     from wetware.wasm.runtime.program import Program
 
-__all__ = ["ExecutorFacade", "ProcessFacade", "local_process_of"]
+__all__ = ["UNNAMED_NODE", "ExecutorFacade", "ProcessFacade", "local_process_of"]
 
 SESSION_POLL_INTERVAL_SECONDS: Final = 0.02
 """How often to check whether a Go middleware program has requested its session."""
@@ -96,7 +100,8 @@ SHORT_RUN_SECONDS: Final = 0.25
 """How long a spawn with `SpawnRequest.soon` waits for the process to exit before it returns a handle."""
 INHERITANCE_TIMEOUT_SECONDS: Final = 10
 """How long a spawn that cannot be cancelled waits for a reply from the executor that it passes on."""
-MAX_REUSE_LABEL_LENGTH: Final = 256
+UNNAMED_NODE: Final = {"host": ""}
+"""`SpawnPlan.local` if the spawner gives none. The default would reveal the node's host name."""
 MAX_CONCURRENT_FETCHES: Final = 4
 """The maximum number of programs that one holder can have this node fetch concurrently."""
 
@@ -224,10 +229,38 @@ class ExecutorFacade(Executor_Server):
 
         Raises `LimitError` if an account requests more than it is allowed.
         """
+        return self._within_limits(decode_limits(asked))
+
+    def _within_limits(self, asked: Mapping[str, float | None]) -> ProcessLimits:
         if self.root is not None:
-            return limits_for_spawn(decode_limits(asked), self.root.fiber.limits, is_child=True)
-        allowed = DEFAULT_LIMITS if self.client_session is None else self.client_session.limits
-        return limits_for_spawn(decode_limits(asked), allowed)
+            return limits_for_spawn(asked, self.root.fiber.limits, is_child=True)
+        return limits_for_spawn(
+            asked, DEFAULT_LIMITS if self.client_session is None else self.client_session.limits
+        )
+
+    async def start(
+        self, plan: SpawnPlan, asked: Mapping[str, float | None], volumes: Sequence[tuple[str, VolumeServer]]
+    ) -> tuple[Process, WorkerCode | None]:
+        """Start a process for the holder. Return it, and the code of its worker if it is isolated.
+
+        Args:
+            plan: its grants must be capabilities. `executor=True` would grant the node's own.
+            asked: the limits that the holder has asked for.
+            volumes: the directories, by their paths in the guest.
+
+        Raises:
+            LimitError: a limit is above the holder's, or the node or the account has no capacity.
+            LocalError: the program or an option is invalid.
+            RemoteError: the account was revoked.
+        """
+        code = await self.prepare_spawn(plan.program, plan)
+        label = "" if code is None else self.reuse_label(plan, has_grants=bool(plan.having(Role.GRANT)))
+        plan = changed(plan, isolated=code, worker_label=label, limits=self._within_limits(asked))
+        if code is not None and plan.program.is_component and plan.stdin == "pipe":
+            plan = changed(plan, isolated=await self._worker_code_of_session(plan))
+        if plan.executor:
+            plan = await self._with_inherited_executor(plan, None)
+        return self._guests.spawn(self, plan, volumes), plan.isolated
 
     # --- methods of the Go middleware ---
     async def exec(
@@ -250,16 +283,19 @@ class ExecutorFacade(Executor_Server):
 
         async def begin() -> ProcessFacade:
             program = await self._load_program(source)
-            isolated = await self.prepare_spawn(program, asked=False)
-            granted = cast("SpawnPlan", session_arguments(session))
-            granted["capabilities"] = await _read_capabilities(call, session)
-            granted["args"] = await read_for(call, args, len(args))
-            await self._inherit_executor(granted, INHERITANCE_TIMEOUT_SECONDS)
+            plan = changed(
+                SpawnPlan.of(program, session_options(session)),
+                isolated=await self.prepare_spawn(program, Options()),
+                local=_described_node(session),
+                capabilities=await _read_capabilities(call, session),
+                args=await read_for(call, args, len(args)),
+            )
+            plan = await self._with_inherited_executor(plan, INHERITANCE_TIMEOUT_SECONDS)
             if self.root is None or not self.root.numbered:
-                return self._start(program, isolated, granted, ppid)
+                return self._start_numbered(plan, ppid)
             await self._start_lock.acquire()
             try:
-                started = self._start(program, isolated, granted, ppid)
+                started = self._start_numbered(plan, ppid)
             except BaseException:
                 self._start_lock.release()
                 raise
@@ -301,8 +337,9 @@ class ExecutorFacade(Executor_Server):
         # Otherwise a process could escape its isolation by spawning a child.
         return asked or (self.root is not None and self.root.isolated)
 
-    def reuse_label(self, label: str, *, asked: bool, has_grants: bool) -> str:
-        """Return `SpawnPlan.reuse_label` for a spawn of this holder, given the label of its request."""
+    def reuse_label(self, options: Options, *, has_grants: bool) -> str:
+        """Return `SpawnPlan.worker_label` for an isolated spawn of this holder."""
+        label, asked = options.reuse_label, options.is_isolated
         root = self.root if self.root is not None and self.root.isolated else None
         least = "shared" if self.client_session is None else self.client_session.isolation
         if least not in ("shared", "account") or (root is not None and not root.reuse_label):
@@ -313,25 +350,15 @@ class ExecutorFacade(Executor_Server):
         # With its parent's label, a child cannot choose to follow the runs of another label.
         return combined_label(label, None if self.root is None else self.root.reuse_label)
 
-    def reuse_label_for(self, request: SpawnRequest) -> str:
-        """Return `reuse_label` for a request."""
-        given = non_null_fields(request)
-        label = request.reuse_label if "reuse_label" in given else ""
-        if len(label) > MAX_REUSE_LABEL_LENGTH:
-            raise LocalError(f"the label has {len(label)} characters: use at most {MAX_REUSE_LABEL_LENGTH}")
-        return self.reuse_label(label, asked=request.isolated, has_grants="session" in given)
-
-    async def prepare_spawn(
-        self, program: Program, *, asked: bool, may_share: bool = False, env: Mapping[str, str] | None = None
-    ) -> WorkerCode | None:
-        """Call `Loader.prepare_spawn` for this holder.
-
-        `asked` is whether the spawn requests isolation, and `may_share` whether its mode is "auto".
-        """
-        if asked and may_share and not self.must_isolate(asked=False):
+    async def prepare_spawn(self, program: Program, options: Options) -> WorkerCode | None:
+        """Call `Loader.prepare_spawn` for this holder."""
+        asked = options.is_isolated
+        if options.isolation == "auto" and not self.must_isolate(asked=False):
             asked = await self._guests.executor.workers.can_isolate()
         isolated = self.must_isolate(asked=asked)
-        return await self._guests.loader.prepare_spawn(program, self._spawner, isolated=isolated, env=env)
+        return await self._guests.loader.prepare_spawn(
+            program, self._spawner, isolated=isolated, env=options.env
+        )
 
     @property
     def _spawner(self) -> Spawner | None:
@@ -342,19 +369,13 @@ class ExecutorFacade(Executor_Server):
         held = self.client_session
         return None if held is None else Spawner(held.account or "", held.limits)
 
-    def _start(
-        self, program: Program, isolated: WorkerCode | None, granted: SpawnPlan, ppid: int
-    ) -> ProcessFacade:
+    def _start_numbered(self, plan: SpawnPlan, ppid: int) -> ProcessFacade:
         root, guests = self.root, self._guests
-        plan: SpawnPlan = {
-            **granted,
-            **cast("SpawnPlan", guests.inherited_outputs(root)),
-            "program": program,
-            "parent": self.parent_of(ppid),
-            "numbered": True,
-            "isolated": isolated,
-            "limits": self.effective_limits(Limits.new()) if root is None else root.fiber.limits.own,
-        }
+        stdout, stderr = guests.inherited_outputs(root)
+        limits = self._within_limits({}) if root is None else root.fiber.limits.own
+        plan = changed(
+            plan, stdout=stdout, stderr=stderr, parent=self.parent_of(ppid), numbered=True, limits=limits
+        )
         process = guests.spawn(self, plan)
         guests.executor.exit_records.watch(process, self.owner, only_crash=True)
         return ProcessFacade(self, process)
@@ -403,7 +424,7 @@ class ExecutorFacade(Executor_Server):
 
     # --- methods added by wetware ---
     async def spawn(self, *, request: SpawnRequest, context: Any) -> Any:
-        guests, given, link = self._guests, non_null_fields(request), request.link
+        guests, given = self._guests, non_null_fields(request)
         if "node" in given and request.node not in ("", self.remote_nodes.name):
             return await self.remote_nodes.children.spawn(self, PeerId.parse(request.node), request, context)
         if "state" in given and request.state:
@@ -418,60 +439,16 @@ class ExecutorFacade(Executor_Server):
         # A leash hides a client's `State`. Failing here would keep that client from its files.
         if "modules_of" in given and (state := _state_of_this_node(request.modules_of)) is not None:
             program = await state.program_for_files(program, self.effective_limits(request.limits))
-        if link and self.root is None:
-            raise LocalError(
-                "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
-            )
-        parent: Process | int = self.parent_of(0)
-        if "parent" in given and request.parent:
-            under = await local_process_of(request.parent, guests.executor)
-            if under is None:
-                raise LocalError(
-                    "the requested parent process runs on another node; link to that process instead"
-                )
-            parent = under
+        plan = await self._plan_of(request, program, context)
         dirs = request.dirs[: MAX_DIRECTORIES + 1] if "dirs" in given else ()  # enough to be refused
         volumes = await local_volumes([(one.path, one.volume) for one in dirs]) if dirs else ()
-        writer = parent if self.root is None and not isinstance(parent, int) else self.root
-        arguments = decode_spawn_arguments(request, guests.inherited_outputs(writer))
-        if "args" in given:
-            arguments["args"] = await read_for(context, args := request.args, len(args))
-        if "env" in given:
-            env = request.env
-            arguments["env"] = dict(await read_for(context, ((v.name, v.value) for v in env), len(env)))
-        isolated = await self.prepare_spawn(
-            program, asked=request.isolated, may_share=request.may_share, env=arguments.get("env")
-        )
-        if "session" in given:
-            arguments["capabilities"] = await _read_capabilities(context, request.session)
-        if "lineage" in given and not (self.client_session and self.client_session.for_program):
-            # Only another node reports a parent. Listings would show a false one instead of the real one.
-            arguments["lineage"] = Lineage(arguments["lineage"].child, arguments["lineage"].restarts)
-        detached, soon, sandbox = request.detached, request.soon, request.sandbox
-        log_pipes = request.log_pipes
-        if request.retain_stdout:
-            arguments["stdout"] = with_retention(arguments["stdout"], detached=detached, pipes=log_pipes)
-        if request.retain_stderr:
-            arguments["stderr"] = with_retention(arguments["stderr"], detached=detached, pipes=log_pipes)
-        plan: SpawnPlan = {
-            **cast("SpawnPlan", arguments),
-            "program": program,
-            "parent": parent,
-            "link": self.root if link else None,
-            "isolated": isolated,
-            "reuse_label": "" if isolated is None else self.reuse_label_for(request),
-            "limits": self.effective_limits(request.limits),
-        }
-        if isolated is not None and program.is_component and arguments.get("stdin") == "pipe":
-            await self._prepare_worker_of_session(plan)
-        if plan.get("executor"):
-            await self._inherit_executor(plan, None)
-        process = guests.spawn(self, plan, detached=detached, volumes=volumes)
+        process, isolated = await self.start(plan, decode_limits(request.limits), volumes)
+        detached, soon, sandbox = plan.detached, request.soon, request.sandbox
         if sandbox:
             await process.wait_for_worker()
         # Runs and sessions report their own end, and `Guests` retains the detached processes of clients.
         if not (soon or sandbox or (detached and self.client_session is not None)):
-            unread = RetainedOutput in (type(arguments["stdout"]), type(arguments["stderr"]))
+            unread = RetainedOutput in (type(plan.stdout), type(plan.stderr))
             guests.executor.exit_records.watch(process, self.owner, only_crash=not unread)
         if soon and not detached and len(process.args) < BRIEF_VALUES and await _wait_for_quick_exit(process):
             end = {
@@ -486,7 +463,7 @@ class ExecutorFacade(Executor_Server):
             "pid": process.pid,
             "time": int(process.entry.created * 1000),
             "cid": process.cid.binary,
-            "fixed_code": (code := plan["isolated"]) is not None and not code.loads_late,
+            "fixed_code": isolated is not None and not isolated.loads_late,
         }
         if (reason := process.reason) is not None:
             started["reason"] = exit_reason_fields(reason)
@@ -497,7 +474,45 @@ class ExecutorFacade(Executor_Server):
         }
         return {**results, "sandbox": self._sandbox_of(process)} if sandbox else results
 
-    async def _prepare_worker_of_session(self, plan: SpawnPlan) -> None:
+    async def _plan_of(self, request: SpawnRequest, program: Program, call: object) -> SpawnPlan:
+        """Decode a request, apart from its program, limits and directories."""
+        guests, given = self._guests, non_null_fields(request)
+        if request.link and self.root is None:
+            raise LocalError(
+                "cannot link: the caller is not a process of this node; use `Process.link` after spawning"
+            )
+        parent: Process | int = self.parent_of(0)
+        if "parent" in given and request.parent:
+            under = await local_process_of(request.parent, guests.executor)
+            if under is None:
+                raise LocalError(
+                    "the requested parent process runs on another node; link to that process instead"
+                )
+            parent = under
+        writer = parent if self.root is None and not isinstance(parent, int) else self.root
+        plan = SpawnPlan.of(program, decode_options(request, guests.inherited_outputs(writer)))
+        plan = changed(plan, parent=parent, link=self.root if request.link else None, local=UNNAMED_NODE)
+        if "args" in given:
+            plan = changed(plan, args=await read_for(call, args := request.args, len(args)))
+        if "env" in given:
+            env = request.env
+            plan = changed(plan, env=dict(await read_for(call, ((v.name, v.value) for v in env), len(env))))
+        if "session" in given:
+            capabilities = await _read_capabilities(call, request.session)
+            plan = changed(plan, capabilities=capabilities, local=_described_node(request.session))
+        if "lineage" in given:
+            lineage = Lineage.read(request.lineage)
+            # Only another node reports a parent. Listings would show a false one instead of the real one.
+            if not (self.client_session and self.client_session.for_program):
+                lineage = Lineage(lineage.child, lineage.restarts)
+            plan = changed(plan, lineage=lineage)
+        retained = partial(with_retention, detached=plan.detached, pipes=request.log_pipes)
+        stdout = retained(plan.stdout) if request.retain_stdout else plan.stdout
+        return changed(
+            plan, stdout=stdout, stderr=retained(plan.stderr) if request.retain_stderr else plan.stderr
+        )
+
+    async def _worker_code_of_session(self, plan: SpawnPlan) -> WorkerCode | None:
         from wetware.host.installed_code import prepare_worker
 
         held, spawner = self.client_session, self._spawner
@@ -505,7 +520,7 @@ class ExecutorFacade(Executor_Server):
             held is None or not (held.for_program or held.isolation == "confined")
         )
         account = "" if spawner is None else spawner.account
-        await prepare_worker(self._guests.loader, plan, account, may_load_code=is_user)
+        return await prepare_worker(self._guests.loader, plan, account, may_load_code=is_user)
 
     def _sandbox_of(self, spawned: Process) -> SandboxFacade | None:
         from wetware.host.sandbox_capability import SandboxFacade
@@ -515,13 +530,14 @@ class ExecutorFacade(Executor_Server):
             return None
         return SandboxFacade(spawned, self.check, self._session_states)
 
-    async def _inherit_executor(self, plan: SpawnPlan, seconds: float | None) -> None:
+    async def _with_inherited_executor(self, plan: SpawnPlan, seconds: float | None) -> SpawnPlan:
         """If the executor in a plan is behind a proxy, arrange for the child's own to be behind it too."""
-        passed: Any = plan.get("executor")
+        passed = cast("Executor | None", plan.executor)
         if passed and not isinstance(local(passed), ExecutorFacade):
             inherited = await self._guests.inheritances.request(passed, self.account, seconds)
             if not isinstance(local(passed), ExecutorFacade):  # else it was a promise, not a proxy
-                plan["executor"] = cast("Any", inherited)
+                return changed(plan, executor=inherited)
+        return plan
 
     async def inherit(self, *, token: Any, context: Any) -> Any:
         """Serve `Inheritable.inherit`."""
@@ -618,6 +634,11 @@ class ExecutorFacade(Executor_Server):
         if (state := _state_of_this_node(request.state)) is None:
             raise LocalError("cannot resume the session: its `State` capability must come from this node")
         return cast("Program", await state.program(self.effective_limits(request.limits)))
+
+
+def _described_node(session: Session) -> dict[str, str | int]:
+    described = session.local
+    return {"host": described.host, "peer": described.peer, "server": described.server}
 
 
 def _state_of_this_node(given: Client) -> Any:

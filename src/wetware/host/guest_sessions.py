@@ -40,6 +40,7 @@ from wetware.services.capstore.server import NodeCapStore
 from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
+from wetware.spawn.options import changed
 from wetware.spawn.process_info import exit_reason_fields
 from wetware.spawn.wire import PROTOCOL_REVISION
 from wetware.wasm.limits import Limits
@@ -224,28 +225,28 @@ class Guests:
 
     def session(self, process: Process, plan: SpawnPlan) -> Session_Builder:
         """Build a process's session, with exactly the capabilities that its `SpawnPlan` lists."""
-        cap_store, executor = plan.get("cap_store"), cast("Any", plan.get("executor"))
+        cap_store, executor = plan.cap_store, cast("Any", plan.executor)
         # Only `Node.spawn` passes "cluster". Other spawners pass their own view, if they have one.
-        view = self.remote_nodes.view if executor == "cluster" else plan.get("view")
+        view = self.remote_nodes.view if executor == "cluster" else plan.view
         if executor is True or executor in ("cluster", "all"):
-            account = plan.get("account")
+            account = plan.account
             executor = ExecutorFacade(
                 self,
                 process,
                 whole=executor == "all",
                 account=account,
-                tenant=plan.get("tenant"),
-                spans_nodes=executor == "cluster" or plan.get("spans_nodes", False),
+                tenant=plan.tenant,
+                spans_nodes=executor == "cluster" or plan.spans_nodes,
             )
         elif isinstance(executor, InheritedExecutor):
             executor = executor.executor_of(process)
         return Session.new(
-            local=cast("Any", {**(plan.get("local") or {"host": self.host}), "revision": PROTOCOL_REVISION}),
+            local=cast("Any", {**(plan.local or {"host": self.host}), "revision": PROTOCOL_REVISION}),
             # A Go middleware guest would wait forever for the records of a null view.
             view=view or (DeniedViewServer() if process.numbered else None),
             exec=executor or None,
             cap_store=self.cap_store.local_client() if cap_store is True else cap_store or None,
-            extra=[{"name": name, "client": held} for name, held in (plan.get("capabilities") or {}).items()],
+            extra=[{"name": name, "client": held} for name, held in (plan.capabilities or {}).items()],
         )
 
     def attach(
@@ -267,8 +268,8 @@ class Guests:
             )
 
     def _connect(self, plan: SpawnPlan, process: Process) -> None:
-        are_many = len(extra := plan.get("capabilities") or {}) >= BRIEF_VALUES
-        self.attach(process, self.session(process, {**plan, "capabilities": {}} if are_many else plan))
+        are_many = len(extra := plan.capabilities or {}) >= BRIEF_VALUES
+        self.attach(process, self.session(process, changed(plan, capabilities=None) if are_many else plan))
         if are_many and process.connection is not None:
             process.connection.extra = extra
 
@@ -276,8 +277,6 @@ class Guests:
         self,
         view: ExecutorFacade,
         plan: SpawnPlan,
-        *,
-        detached: bool = False,
         volumes: Sequence[tuple[str, VolumeServer]] = (),
     ) -> Process:
         """Spawn a process on behalf of a caller. `view` is the executor capability that the caller used.
@@ -287,40 +286,35 @@ class Guests:
         view.check()  # the account may have been revoked while its program was compiled
         payers = self._payers_of_spawn(view)
         client_session = view.client_session
-        plan["by"] = view.caller
-        if client_session is not None:
-            plan["owner"] = client_session.owner
-        executor: Any = plan.get("executor")
+        executor: Any = plan.executor
         handed = local(executor) if executor and not isinstance(executor, InheritedExecutor) else None
         if isinstance(handed, ExecutorFacade):  # leaving it in the plan would keep its processes alive
             handed.check()  # or the child would get a working copy of a revoked executor
-            plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
-            plan["tenant"], plan["spans_nodes"] = handed.tenant, handed.spans_nodes
+            plan = changed(plan, executor="all" if handed.whole else True, account=handed.account)
+            plan = changed(plan, tenant=handed.tenant, spans_nodes=handed.spans_nodes)
         if volumes:
             self.mounts.check_no_write_conflict(volume for _, volume in volumes)
-        dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]
-        capabilities = dict(plan.get("capabilities") or {})
+        dirs = [volume.open_directory(path) for path, volume in volumes]
+        capabilities = dict(plan.capabilities or {})  # extensions remove theirs from it
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
-        plan["capabilities"] = capabilities
-        given = (
-            plan.copy()
-        )  # see `build_spawn_plan`. It shares `capabilities`, so extensions can remove theirs.
-        plan["connect"] = partial(self._connect, given)
+        owner = None if client_session is None else client_session.owner
+        plan = changed(plan, by=view.caller, owner=owner, dirs=dirs, capabilities=capabilities)
+        plan = changed(plan, connect=partial(self._connect, plan))
         for extension in self.extensions:
             if (process := extension.start_process(plan)) is not None:
                 break
         else:
             process = self.executor.start(plan)
             if asking is not None and (client_session is None or client_session.limits.deadline is None):
-                self._exclude_approval_time(process, asking)
-        process.payers, process.program_bytes = payers, self.loader.loaded_bytes_of(plan["program"])
+                self._exclude_approval_time(process, cast("Client", asking))
+        process.payers, process.program_bytes = payers, self.loader.loaded_bytes_of(plan.program)
         # For a web application, `process` is the leader, which outlives the request workers.
         self.mounts.record_mounts(process, dirs, (volume for _, volume in volumes))
         if held := [volume for _, volume in volumes if volume.KEEP_UNTIL_PROCESS_EXITS]:
             self._start_task_ignoring_errors(partial(_hold_volumes, held, process))
         if client_session is not None:
-            client_session.record_spawned_process(process, detached=detached)
-            if detached:
+            client_session.record_spawned_process(process, detached=plan.detached)
+            if plan.detached:
                 self._retain_detached_process(process, client_session.owner)
         return process
 
@@ -377,15 +371,12 @@ class Guests:
         """Return the retained detached processes that have exited, in pid order."""
         return [process for _, (process, _) in sorted(self._detached.items()) if not process.entry.live]
 
-    def inherited_outputs(self, spawner: Process | None) -> dict[str, Any]:
+    def inherited_outputs(self, spawner: Process | None) -> tuple[object, object]:
         """Return the `stdout` and `stderr` that a child inherits from its spawner; "null" without one."""
         if spawner is None:
-            return {"stdout": "null", "stderr": "null"}
+            return "null", "null"
         outputs = spawner.fiber.outputs
-        return {
-            name: BorrowedOutput(outputs.get(descriptor, NULL_OUTPUT))
-            for name, descriptor in (("stdout", 1), ("stderr", 2))
-        }
+        return BorrowedOutput(outputs.get(1, NULL_OUTPUT)), BorrowedOutput(outputs.get(2, NULL_OUTPUT))
 
     # --- tasks ---
     def watch(self, process: Process, handler: MonitorHandler, call: object = None) -> None:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.wasm.files.saved_files import SavedFiles
+    from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.runtime.program import Program
 
@@ -66,14 +67,16 @@ def _replaces_granted_package(program: PythonProgram, files: SavedFiles) -> bool
     return bool(program.imports) and not saved_package_names(files).isdisjoint(granted)
 
 
-async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, may_load_code: bool) -> None:
-    """Adapt the code of an isolated Python process in its plan, by invariants 1 and 2."""
-    code, program, limits = plan.get("isolated"), plan["program"], Limits.of(plan.get("limits"))
+async def prepare_worker(
+    loader: Loader, plan: SpawnPlan, account: Hashable, *, may_load_code: bool
+) -> WorkerCode | None:
+    """Return the code for the worker of an isolated Python process, adapted by invariants 1 and 2."""
+    code, program, limits = plan.isolated, plan.program, Limits.of(plan.limits)
     if code is None or limits.module_size == 0 or limits.subprocesses == 0:
-        return
-    if may_load_code and INSTALLER_NAME in (plan.get("capabilities") or ()):
-        plan["isolated"] = code.loading_late()
-    elif isinstance(program, ResumedProgram) and program.state.files.nodes:
+        return code
+    if may_load_code and INSTALLER_NAME in (plan.capabilities or ()):
+        return code.loading_late()
+    if isinstance(program, ResumedProgram) and program.state.files.nodes:
         with _or_without_modules():
             files = program.state.files
             if modules := await asyncio.to_thread(
@@ -81,7 +84,8 @@ async def prepare_worker(loader: Loader, plan: SpawnPlan, account: Hashable, *, 
             ):
                 linked = await on_behalf_of(account, loader.link_installed(program, modules, limits.memory))
                 other = await on_behalf_of(account, loader.worker_code_cache.get_or_compile(linked))
-                plan["isolated"] = code.with_interpreter_for_commands(other)
+                return code.with_interpreter_for_commands(other)
+    return code
 
 
 @contextlib.contextmanager

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.host.executor import Executor
+from wetware.host.spawn_plan import SpawnPlan
+from wetware.spawn.options import changed
 from wetware.wasm.compiling.spawner import Spawner, helper_limits
 
 if TYPE_CHECKING:
     from wetware.host.process import Process
-    from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.reasons import ExitReason
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.memory.node_memory import NodeMemory
@@ -79,14 +80,12 @@ class ModuleCompilers:
             deadline=DEADLINE_SECONDS,
             output=MAX_STDERR_BYTES,
         )
-        plan: SpawnPlan = {"program": program, "name": name, "limits": limits, "channel": "none"}
-        process = self._processes().start(
-            {**plan, "stdout": "null", "stderr": "capture", "isolated": isolated}
-        )
+        plan = SpawnPlan(program=program, name=name, limits=limits, channel="none", isolated=isolated)
+        process = self._processes().start(changed(plan, stdout="null", stderr="capture"))
         try:
             reason = await process.monitor()
             said = b"" if process.stderr is None else await process.stderr.read()
-            return reason, said.decode(errors="replace")
+            return reason, said.decode(errors="changed")
         finally:
             process.kill()
             if spawner is not None:  # or a guest could compute without end, one archive after another
@@ -96,15 +95,15 @@ class ModuleCompilers:
         self, program: Program, cpu: float, isolated: WorkerCode | None, spawner: Spawner | None
     ) -> _Compiler:
         """Start `program` as a compiler process, in a worker if `isolated` is given. Raises `LimitError`."""
-        plan: SpawnPlan = {
-            "program": program,
-            "name": "compile",
-            "limits": helper_limits(spawner, memory=COMPILE_MEMORY_BYTES, cpu=cpu, deadline=DEADLINE_SECONDS),
-            "channel": "stream",
-            "stdout": "null",
-            "stderr": "null",
-            "isolated": isolated,
-        }
+        plan = SpawnPlan(
+            program=program,
+            name="compile",
+            limits=helper_limits(spawner, memory=COMPILE_MEMORY_BYTES, cpu=cpu, deadline=DEADLINE_SECONDS),
+            channel="stream",
+            stdout="null",
+            stderr="null",
+            isolated=isolated,
+        )
         return _Compiler(self._processes().start(plan))
 
     async def close(self) -> None:

@@ -26,7 +26,7 @@ from wetware.process.stimuli import (
     Wait,
 )
 from wetware.process.views import subtree
-from wetware.spawn.spec import as_process
+from wetware.spawn.options import Role, as_process, with_role
 from wetware.spawn.usage import Usage
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
 from wetware.wasm.runtime.fiber import Fiber
@@ -62,7 +62,7 @@ __all__ = ["Process", "granted_by", "new_process_id", "output_not_retained_error
 
 C = TypeVar("C", bound="Client")
 
-_GRANT_KEYS: Final = ("cap_store", "capabilities", "dirs", "executor", "isolated", "spans_nodes", "view")
+_DESCRIBED_FIELDS: Final = frozenset({*with_role(Role.GRANT), "dirs", "isolated", "spans_nodes"})
 
 
 class Process:
@@ -146,14 +146,14 @@ class Process:
         self.executor = executor
         self.connection = None
         self.direct_calls: DirectCalls | None = None
-        self.installer: object = (plan.get("capabilities") or {}).get(INSTALLER_NAME)  # for its subprocesses
+        self.installer: object = (plan.capabilities or {}).get(INSTALLER_NAME)  # for its subprocesses
         self.site = None
         self.granted = granted_by(plan)  # for descriptions, as are the next two
         self.watchers: dict[object, Sender | None] | None = None  # who waits for its exit over RPC
         self.work: WorkUnit | None = None
-        self.launch = plan.get("launch")
-        self.lineage = plan.get("lineage")
-        self.reuse_label = plan.get("reuse_label", "")
+        self.launch = plan.launch
+        self.lineage = plan.lineage
+        self.reuse_label = plan.worker_label
         self.root: Process | None = None  # set if this is a subprocess of that process's sandbox
         self.offer = Offer()
         self._tls_work: TlsWork | None = None
@@ -163,11 +163,11 @@ class Process:
         self._id = self.program_bytes = 0
         self._usage: Usage | None = None
         self.above = ()
-        self.cid = cid = plan["program"].cid
-        name = plan.get("name")
+        self.cid = cid = plan.program.cid
+        name = plan.name
         self.name = str(cid) if name is None else name
-        self.args = tuple(plan.get("args") or ())
-        self.numbered = plan.get("numbered", False)
+        self.args = tuple(plan.args or ())
+        self.numbered = plan.numbered
         self.stdin = InputWriter(stdin) if type(stdin) is PipeInput else None
         self.logs = output, errors = _log_of(stdout), _log_of(stderr)
         self.stdout = None if type(output) is RetainedOutput else output
@@ -330,7 +330,7 @@ class Process:
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
         self.installer = None
-        self.granted.clear()  # type: ignore[attr-defined]  # or a handle would keep its capabilities alive
+        self.granted = self.granted.only(())  # or a handle would keep its capabilities alive
         if self.direct_calls is not None:
             self.direct_calls.close()
             self.direct_calls.sender.on_cpu = None  # a reference cycle
@@ -529,8 +529,7 @@ class Process:
 
 def granted_by(plan: SpawnPlan) -> SpawnPlan:
     """Return the part of a plan that says what a process may reach. The rest has its input and secrets."""
-    given = cast("Mapping[str, object]", plan)
-    return cast("SpawnPlan", {key: given[key] for key in given.keys() & _GRANT_KEYS})
+    return plan.only(_DESCRIBED_FIELDS)
 
 
 def new_process_id() -> int:

@@ -127,7 +127,7 @@ def _notes_on(process: Process) -> Iterator[str]:
 
 def _isolation_of(process: Process) -> str:
     # Not `Process.isolated`: a web application's leader runs in the node, wherever the program runs.
-    if process.granted.get("isolated") is None:
+    if process.granted.isolated is None:
         return "shared"
     return "account" if process.reuse_label else "process"
 

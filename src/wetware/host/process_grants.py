@@ -79,12 +79,12 @@ class DescribedLeash(Protocol):
 def grants_of(process: Process, viewer: Viewer) -> Iterator[ProcessGrant]:
     """Yield what a live process was given: its executor and the like, directories, and named capabilities."""
     granted = (process.root or process).granted
-    named = granted.get("capabilities") or {}
+    named = granted.capabilities or {}
     if process.root is None:
         yield from _session_grants(granted, viewer)
     else:  # a subprocess has only these of its sandbox's capabilities
         named = {name: named[name] for name in _SUBPROCESS_CAPABILITIES if name in named}
-    for directory in normalize_granted_directories(granted.get("dirs")):
+    for directory in normalize_granted_directories(granted.dirs):
         access = "read-write" if directory.writable else "read-only"
         host_path = (str(directory.host),) if viewer.is_operator else ()
         yield ProcessGrant("directory", directory.guest, access, host_path)
@@ -93,20 +93,20 @@ def grants_of(process: Process, viewer: Viewer) -> Iterator[ProcessGrant]:
 
 
 def _session_grants(granted: SpawnPlan, viewer: Viewer) -> Iterator[ProcessGrant]:
-    executor: object = granted.get("executor")
+    executor: object = granted.executor
     if executor is True or (executor and isinstance(executor, str)):
-        reach = "cluster" if executor is True and granted.get("spans_nodes") else executor
+        reach = "cluster" if executor is True and granted.spans_nodes else executor
         yield ProcessGrant("executor", access=_EXECUTOR_ACCESS[reach])
     elif executor:
         source = executor.source if isinstance(executor, InheritedExecutor) else executor
         leash = _describe_capability(source, viewer).leash
         note = "it is behind a proxy, which decides what it allows"
         yield ProcessGrant("executor", leash=leash, note=note)
-    if (cap_store := granted.get("cap_store")) is True:
+    if (cap_store := granted.cap_store) is True:
         yield ProcessGrant("capability store", access="read-write", scope=("*",))
     elif cap_store:
         yield replace(_describe_capability(cap_store, viewer), kind="capability store")
-    if granted.get("view") or executor == "cluster":
+    if granted.view or executor == "cluster":
         yield ProcessGrant("view", access="list the cluster's nodes")
 
 

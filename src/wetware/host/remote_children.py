@@ -32,9 +32,11 @@ from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.lineage import Lineage
+from wetware.spawn.options import Options
 from wetware.spawn.process_info import process_info_from_wire
 from wetware.spawn.tree_status import TreeStatus, combine
 from wetware.spawn.usage import RemoteUsage
+from wetware.spawn.wire import decode_isolation
 from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
@@ -236,9 +238,10 @@ async def _forwarded_request(
     view: ExecutorFacade, parent: Process, request: SpawnRequest, executor: Executor, call: object
 ) -> SpawnRequest_Builder:
     """Build the request for the other node, without its limits. It has no field that is not set here."""
-    forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=request.isolated))
-    forwarded.may_share = request.may_share and not view.must_isolate(asked=False)
-    if forwarded.isolated and (reuse_label := view.reuse_label_for(request)):
+    asked, has_grants = decode_isolation(request, Options()), "session" in non_null_fields(request)
+    forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=asked.is_isolated))
+    forwarded.may_share = asked.isolation == "auto" and not view.must_isolate(asked=False)
+    if forwarded.isolated and (reuse_label := view.reuse_label(asked, has_grants=has_grants)):
         forwarded.reuse_label = reuse_label
     for name in _FORWARDED_FIELDS:
         if value := getattr(request, name):
@@ -260,7 +263,7 @@ async def _forwarded_request(
 
         source = await asyncio.to_thread(ProgramSource, bytes(request.program.bytecode))
         forwarded.program.cid, forwarded.source = source.cid.binary, source
-    if "session" in non_null_fields(request):
+    if has_grants:
         given, session = request.session, forwarded.session
         session.view, session.cap_store = given.view, given.cap_store
         extra = given.extra

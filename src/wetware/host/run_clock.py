@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.membrane import deciding
 from wetware.process.reasons import NODE_CPU, Limit, deadline_reached
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import capability_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

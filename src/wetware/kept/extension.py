@@ -49,7 +49,7 @@ class KeptExtension(Extension):
     """Gives the capability `sandboxes` to the accounts that may run processes and jobs.
 
     Attributes:
-        templates: Returns a template's stored arguments, by account and name. It raises if the account
+        templates: Returns a template's options, by account and name. It raises if the account
             may not use the template.
     """
 

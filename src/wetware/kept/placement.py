@@ -10,6 +10,8 @@ from wetware.pool.core.placement import Candidate, Condition
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from wetware.spawn.options import Options
+
 __all__ = ["CANNOT_WAKE", "HOST_PREFIX", "NO_MATCHING_NODE", "UNSUITABLE_NODE", "check_where", "has_volume"]
 
 UNSUITABLE_NODE: Final = "unsuitable-node"
@@ -22,9 +24,9 @@ CANNOT_WAKE: Final = "cannot-wake"
 """The same for a sleeping sandbox, which its template or the policy does not let wake on this node."""
 
 
-def has_volume(spec: Mapping[str, object]) -> bool:
-    """Return whether stored arguments mount a directory of their node, and not only blobs."""
-    directories = cast("Mapping[str, object]", spec.get("dirs") or {})
+def has_volume(options: Options) -> bool:
+    """Return whether stored options mount a directory of their node, and not only blobs."""
+    directories = cast("Mapping[str, object]", options.dirs or {})
     return not all(isinstance(each, dict) for each in directories.values())
 
 

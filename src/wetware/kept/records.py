@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Self
 from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, LocalError, SandboxBusyError
 from wetware.sandbox.core.losses import Loss, Losses, notice_of
-from wetware.spawn.arguments import check_values, is_text
+from wetware.spawn.option_checks import is_text
+from wetware.spawn.options import check_values
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

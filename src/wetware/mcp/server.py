@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware import __version__
 from wetware.agents.async_session import AsyncSession, run_single_step
-from wetware.agents.options import describe_sandbox, with_defaults
+from wetware.agents.options import describe_sandbox, with_agent_limits
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import format_duration
 from wetware.mcp.responses import Resources
 from wetware.mcp.tools import ToolServer
+from wetware.spawn.options import Kind, changed, parse
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
@@ -158,7 +159,7 @@ def server(
     `shell_tool` adds the tool `run_shell`, which needs the extra `shell` on the node.
     """
     sessions = _Sessions(node, spec, keep=keep)
-    described = with_defaults(spec, node)
+    described = with_agent_limits(parse(Kind.AGENT, spec, "server"), node)
     granted = describe_sandbox(described, network=network, objects=functions)
     lifetime = (
         "Sessions are saved, and do not expire."
@@ -177,7 +178,7 @@ def server(
     made = ToolServer(
         "wetware", instructions=granted, version=__version__, lifespan=lifespan, log_level="WARNING"
     )
-    reachable = describe_sandbox({**described, "capabilities": None, "values": None}, network=network)
+    reachable = describe_sandbox(changed(described, capabilities=None, values=None), network=network)
     workspace = _LocalWorkspace(
         node, spec, sessions, f"{lifetime}\n\n{granted}", f"{lifetime}\n\n{reachable}"
     )

@@ -46,8 +46,8 @@ from wetware.process.reasons import Exited
 from wetware.schema.process_capnp import State
 from wetware.spawn.last_lines import last_stderr_lines
 from wetware.spawn.lineage import starting_child
+from wetware.spawn.options import as_process
 from wetware.spawn.process import ProcessHandle
-from wetware.spawn.spec import as_process
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

@@ -1,10 +1,9 @@
 """The sandbox: runs untrusted Python snippets and programs as isolated processes.
 
 `run.py` runs source or a program once, for `Node.run`, and `running.py` supervises its process.
-`interpreter.py` is a persistent interpreter, with the options of `interpreter_spec.py`. It is a front on a
-session: `session/` owns the process, `core/` decides its lifecycle, and `snapshots/` saves it.
-`session_defaults.py` has the defaults of a `Sandbox` and of agents. `agent_limits.py` raises the default
-limits of those sessions and of templates, up to the policy's.
+`interpreter.py` is a persistent interpreter. It is a front on a session: `session/` owns the process, `core/`
+decides its lifecycle, and `snapshots/` saves it. `agent_limits.py` raises the default limits of a `Sandbox`,
+of agents' sessions and of templates, up to the policy's.
 
 Requests. Each snippet is a *step*, which `step_runner.py` runs within `step_limits.py`. `guest_protocol.py`
 and `replies.py` encode the request and extract the reply, and `guest/snippets.py` is the other end.

@@ -9,8 +9,9 @@ from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from wetware.base.limit_table import Values
+    from wetware.spawn.options import Options
 
-__all__ = ["AGENT_LIMITS", "AGENT_STEP_SECONDS", "with_agent_defaults"]
+__all__ = ["AGENT_LIMITS", "AGENT_STEP_SECONDS", "step_limits_of", "with_agent_defaults"]
 
 AGENT_LIMITS: Final = {"memory": 2 << 30, "files": 1 << 30, "descriptors": 256}
 AGENT_STEP_SECONDS: Final = 300.0
@@ -37,3 +38,11 @@ def with_agent_defaults(
             value = raised if may_raise and current == DEFAULTS[name] else current
             found[name] = value if maximum is None else min(value, maximum)
     return Limits.of(found)
+
+
+def step_limits_of(options: Options) -> Limits:
+    """Return the limits of each step, with the default deadline unless they have one."""
+    step = Limits.of(options.step_limits)
+    if step.deadline is not None:
+        return step
+    return Limits.of({**step.given, "deadline": AGENT_STEP_SECONDS + (step.cpu or 0)})

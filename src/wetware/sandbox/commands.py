@@ -214,7 +214,7 @@ class Commands:
             LimitError: The session has too many commands.
             LocalError: An argument is invalid.
         """
-        check_names(options, CommandOptions, "commands.start")
+        check_names(options, CommandOptions.__annotations__, "commands.start")
         if self._prepare is not None:
             await self._prepare(_arguments(command), 0.0)
         return await self._start(command, 0.0, **options)
@@ -245,7 +245,7 @@ class Commands:
         """
         if "background" in given:
             raise TypeError("commands.run() has no option 'background': use commands.start()")
-        check_names(given, CommandInput, "commands.run")
+        check_names(given, CommandInput.__annotations__, "commands.run")
         if inspect.iscoroutinefunction(callback := given.get("on_output")):
             run = partial(self.run, command, **given)
             return await streaming(lambda put: run(on_output=put), callback)

@@ -38,7 +38,7 @@ from wetware.base.zip_archive import zip_archive
 from wetware.errors import LimitError, LocalError, NotRunnableError
 from wetware.packages.declared import header_requirements, is_index_requirement
 from wetware.sandbox.connection import os_error
-from wetware.spawn.arguments import check_values
+from wetware.spawn.options import check_values
 from wetware.wasm.limits import Limits
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SNIPPET_RUNNER_SOURCE, create_archive, unbundle
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.spawner import Spawner
-    from wetware.spawn.spec import IsolationMode
+    from wetware.spawn.options import IsolationMode
     from wetware.wasm.python.wheels import Wheel
 
 __all__ = [
@@ -61,7 +61,6 @@ __all__ = [
     "cached_program_path",
     "check_modules_in",
     "compile_modules",
-    "files_of_packages",
     "get_or_build_program",
     "program_with_packages",
     "script_with_packages",
@@ -139,12 +138,6 @@ async def program_with_packages(
             _program_paths.clear()
         _program_paths[key] = path
     return path
-
-
-async def files_of_packages(packages: Iterable[str | Path]) -> dict[str, bytes]:
-    """Return the files of `program_with_packages`, for a program with its own main file."""
-    path = await program_with_packages(packages)
-    return await asyncio.to_thread(lambda: dict(unbundle(path.read_bytes())))
 
 
 async def bundle_with_packages(

@@ -10,7 +10,7 @@ from wetware.errors import WetwareError
 from wetware.process.handle import ProcessHandle
 from wetware.sandbox.run import DEFAULT_OUTPUT_BYTES, with_default_limits
 from wetware.sandbox.timeout_note import is_timeout, timeout_note
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import capability_of
 from wetware.spawn.waiting import timeout_excluding_approval_waits
 
 if TYPE_CHECKING:

@@ -14,9 +14,10 @@ from wetware.capnp.rpc.vat import method_name
 from wetware.sandbox.tracing import set_error, start_current_span
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.schema.http_capnp import Requester
-from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, with_network_capabilities
+from wetware.services.outbound.grants import HTTP_GRANT, TCP_GRANT, granted_capabilities
 from wetware.spawn.calls.handles import HAS_HANDLES
 from wetware.spawn.calls.object_server import ExportedObject
+from wetware.spawn.options import Options, changed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -45,23 +46,22 @@ class TracedCalls:
         parent: The context of the current or most recent run or snippet.
     """
 
-    def __init__(self, tracer: Tracer, options: dict[str, Any]) -> None:
+    def __init__(self, tracer: Tracer) -> None:
         self.tracer = tracer
         self.parent: Context | None = None
         self._open: dict[Crossing, Span] = {}
         self._count = 0
-        wrapped: dict[str, Any] = {}
-        for name, given in with_network_capabilities(
-            options.get("capabilities"), options.get("http"), options.get("tcp")
-        ).items():
+
+    def wrap(self, options: Options) -> Options:
+        """Return options whose capabilities are traced."""
+        wrapped: dict[str, object] = {}
+        for name, given in granted_capabilities(options).items():
             if type(given) is ExportedObject:  # a subclass has further interfaces, which this would hide
                 wrapped[name] = _TracedObject(self, name, given)
             else:
                 wrapped[name] = Membrane(partial(self._start, name), done=self._end_call_span).wrap(given)
-        for name in NETWORK_GRANT_NAMES & wrapped.keys():
-            options[name] = wrapped.pop(name)
-        if wrapped:
-            options["capabilities"] = wrapped
+        http, tcp = wrapped.pop(HTTP_GRANT, None), wrapped.pop(TCP_GRANT, None)
+        return changed(options, capabilities=wrapped, http=http, tcp=tcp)
 
     def enter_span(self, span: Span) -> None:
         """Make a tracing span the parent of the spans of all subsequent calls."""

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.spawner import Spawner
     from wetware.sandbox.traced_calls import TracedCalls
+    from wetware.spawn.options import Options
 
 __all__ = ["TracedSpan", "is_enabled", "set_error", "start_current_span", "trace_calls"]
 __all__ += ["traced_run", "traced_snippet", "traced_submission", "traced_task"]
@@ -81,13 +82,14 @@ def start_current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Sp
             raise
 
 
-def trace_calls(options: dict[str, Any]) -> TracedCalls | None:
-    """Wrap the capabilities in the options of a spawn, in place. Return None if tracing is off."""
+def trace_calls(options: Options) -> tuple[TracedCalls | None, Options]:
+    """Return options whose capabilities trace their calls, and their tracer; None if tracing is off."""
     if (tracer := _tracer()) is None:
-        return None
+        return None, options
     from wetware.sandbox.traced_calls import TracedCalls
 
-    return TracedCalls(tracer, options)
+    calls = TracedCalls(tracer)
+    return calls, calls.wrap(options)
 
 
 @contextmanager
@@ -105,17 +107,13 @@ def _code_execution_span(name: str, node: Spawner, calls: TracedCalls, *, last: 
                 calls.end_open_calls()
 
 
-def traced_run(node: Spawner, options: dict[str, Any]) -> AbstractContextManager[TracedSpan | None]:
-    """Return a context manager that traces a run.
-
-    This also replaces the capabilities in `options` with wrappers that trace their calls.
-    """
-    calls = trace_calls(options)
+def traced_run(node: Spawner, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
+    """Return a context manager that traces a run. `calls` is from `trace_calls`."""
     return nullcontext() if calls is None else _code_execution_span("run", node, calls, last=True)
 
 
 def traced_snippet(node: Spawner, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
-    """Return a context manager that traces one snippet. `calls` is the result of `trace_calls`."""
+    """Return a context manager that traces one snippet. `calls` is from `trace_calls`."""
     return nullcontext() if calls is None else _code_execution_span("snippet", node, calls, last=False)
 
 

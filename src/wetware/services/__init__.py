@@ -9,5 +9,5 @@ The services of `ww service` are not here, but in `work/`.
   (`volume_identity.py`), which `work/node/volume_bindings.py` checks.
 
 `holder_quota.py` bounds the memory that is kept for one holder. `reuse_labels.py` puts a run's grants into
-the key by which isolated workers are reused. `host_spec.py` has the options that only a host can give.
+the key by which isolated workers are reused. `host_spec.py` is generated from `spawn/options.py`.
 """

@@ -15,13 +15,14 @@ from __future__ import annotations
 import hashlib
 import os
 import weakref
-from collections.abc import Collection, Mapping, MutableMapping
+from collections.abc import Collection, Mapping
 from types import MethodType
-from typing import Final, cast
+from typing import Final
+
+from wetware.spawn.options import Options, Role, changed
 
 __all__ = ["combined_label", "label_with_grants"]
 
-_GRANT_OPTIONS: Final = ("capabilities", "http", "tcp", "executor", "cap_store", "view")
 _tokens: Final[dict[int, tuple[weakref.ref[object], bytes]]] = {}
 """A random name for each granted object, by its `id`, which a later object could get too."""
 
@@ -37,36 +38,35 @@ def combined_label(*parts: object) -> str:
     return hashlib.blake2b(ascii(parts).encode(), digest_size=16).hexdigest()
 
 
-def label_with_grants(options: Mapping[str, object], grants: object = None) -> None:
-    """If a spawn's `options` ask for a reused worker, replace their label by one that includes the grants.
+def label_with_grants(options: Options, *, by_name: bool = False) -> Options:
+    """If `options` ask for a reused worker, replace their label by one that includes the grants.
 
-    `grants` describes these as plain data. By default, the objects in `options` are compared by identity.
+    Objects are compared by identity. With `by_name`, the grants are plain data, as in stored work.
     """
-    mode, label = options.get("isolation"), options.get("isolation_label")
+    mode, label = options.isolation, options.isolation_label
     if mode == "process" or not (label or mode == "account") or type(label) is _CompleteLabel:
-        return
-    changed = cast("MutableMapping[str, object]", options)
+        return options
     if mode == "auto":  # it never reuses a worker, and a label forbids the node's own process
-        changed["isolation"] = "process"
-        return
+        return changed(options, isolation="process")
+    grants = [(name, options.given[name]) for name in options.having(Role.GRANT)]
     try:
-        if grants is None:
-            grants = [(name, _described(name, options[name])) for name in _GRANT_OPTIONS if options.get(name)]
+        described = grants if by_name else [(name, _described(name, value)) for name, value in grants]
     except TypeError:  # an object without weak references
-        changed["isolation"] = "process"
-    else:
-        changed.update(
-            isolation="account", isolation_label=_CompleteLabel(combined_label(label or "", grants))
-        )
+        return changed(options, isolation="process")
+    label = _CompleteLabel(combined_label(label or "", described))
+    return changed(options, isolation="account", isolation_label=label)
 
 
 def _described(option: str, value: object) -> object:
     """Return plain data that is equal only for the same grants. Raises `TypeError`."""
     if option == "capabilities" and isinstance(value, Mapping):
         return [(name, _identity(value[name])) for name in sorted(value)]
-    if option in ("http", "tcp") and isinstance(value, Collection) and not isinstance(value, str):
-        return sorted(value)
-    return value if type(value) in (str, bool) else _identity(value)
+    if isinstance(value, Mapping):
+        return [(name, _described(option, value[name])) for name in sorted(value)]
+    # By its content, which may have changed since the last run.
+    if isinstance(value, Collection) and not isinstance(value, str):
+        return sorted((_described(option, each) for each in value), key=ascii)
+    return value if isinstance(value, str | bool) else _identity(value)
 
 
 def _identity(granted: object) -> object:

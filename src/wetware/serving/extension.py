@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import LocalError
 from wetware.host.extension import Extension
-from wetware.spawn.spec import SERVE_GRANT
+from wetware.spawn.node_support import SERVE_GRANT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -82,7 +82,7 @@ class ServingExtension(Extension):
             self._addresses.revoke(account, reason)
 
     def start_process(self, plan: SpawnPlan) -> Process | None:
-        capabilities: Any = plan.get("capabilities") or {}
+        capabilities: Any = plan.capabilities or {}
         if SERVE_GRANT not in capabilities:
             return None
         from wetware.serving.capability import local_site_of
@@ -91,7 +91,7 @@ class ServingExtension(Extension):
             capabilities.pop(SERVE_GRANT)
         )  # in place, so that the program's session does not hold it
         address = site.claim_address()
-        dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
+        dirs: Any = plan.dirs  # a request over RPC has them as `Directory` objects
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
             raise LocalError(

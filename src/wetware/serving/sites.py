@@ -25,6 +25,7 @@ from wetware.process.states import PAUSED
 from wetware.serving.core.scaling import Scaling
 from wetware.serving.settings import MAX_PROCESSES
 from wetware.serving.site import Site, url_of
+from wetware.spawn.options import changed
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.node_memory import NODE_MEMORY_LIMIT_NAME
 from wetware.wasm.runtime.wasi_setup import normalize_granted_directories
@@ -122,7 +123,7 @@ class Sites:
             LimitError: See `Executor.start`.
         """
         try:
-            if not (program := plan["program"]).serves:
+            if not (program := plan.program).serves:
                 raise LocalError(
                     "this program cannot serve HTTP: serve a Python application, or a component that exports "
                     "wasi:http/incoming-handler@0.2"
@@ -132,42 +133,39 @@ class Sites:
                     f"a component has one handler, so it has no application {app!r}: omit that name"
                 )
             if program.functions is not None:  # now, or the spawn would succeed and each instance would fail
-                program.functions.required_capabilities(plan.get("capabilities") or ())
-            if plan.get("stdin", "closed") != "closed":
+                program.functions.required_capabilities(plan.capabilities or ())
+            if plan.stdin not in (None, "closed"):
                 raise LocalError(
                     "a web application cannot have stdin, because it may run as several processes"
                 )
-            own: SpawnPlan = {**plan, "program": address.leader, "stdin": "pipe", "channel": "none"}
-            own |= {"args": [url_of(address.settings, address.sockets)], "numbered": False}
-            own |= {"dirs": (), "capabilities": None}
-            own["isolated"] = None  # the leader runs our own program, not the user's
-            leader = self._executor.start(own)
+            own = changed(plan, program=address.leader, stdin="pipe", channel="none", numbered=False)
+            own = changed(own, args=[url_of(address.settings, address.sockets)], dirs=(), capabilities=None)
+            # The leader runs our own program, not the user's.
+            leader = self._executor.start(changed(own, isolated=None))
             leader.granted = granted_by(plan)  # it stands for the application, whose workers have these
         except BaseException:
             address.close()
             raise
         outputs, entry = leader.fiber.outputs, leader.entry
-        streams: Any = {"stdout": BorrowedOutput(outputs[1]), "stderr": BorrowedOutput(outputs[2])}
-        each: SpawnPlan = {
-            **plan,
-            "application": address.settings.app,
-            "by": leader.entry,
-            "link": None,
-            "parent": leader,
-            "limits": replace(Limits.of(plan.get("limits")).own, deadline=None),  # the leader's applies
-            **streams,
-        }
+        each = changed(
+            plan,
+            application=address.settings.app,
+            by=leader.entry,
+            link=None,
+            parent=leader,
+            limits=replace(Limits.of(plan.limits).own, deadline=None),  # the leader's applies
+            stdout=BorrowedOutput(outputs[1]),
+            stderr=BorrowedOutput(outputs[2]),
+        )
 
         def launch(channel: Channel) -> Process:
             if len(site.workers) >= address.settings.processes:
                 self._check_headroom(leader, cast("list[Process]", site.processes))
-            return self._executor.start({**each, "requests": channel})
+            return self._executor.start(changed(each, requests=channel))
 
         scaling = None
         if program.serves_once:
-            is_alone = any(
-                directory.writable for directory in normalize_granted_directories(plan.get("dirs"))
-            )
+            is_alone = any(directory.writable for directory in normalize_granted_directories(plan.dirs))
             scaling = Scaling(address.settings.processes, 1 if is_alone else MAX_PROCESSES)
         leader.site = site = Site(
             address.settings, address.sockets, address.tls, launch, self._executor.memory, scaling

@@ -1,7 +1,8 @@
 """What nodes, clients and guests share to start and use a process: options, handles, status and actors.
 
-`spec.py` declares the options of every `spawn` and of `actor`, and `arguments.py` checks them. `wire.py` and
-`wire_limits.py` convert them to a request and back. `process.py` is a handle to a process over RPC,
+`options.py` is the table of all options, with the columns of `option_rows.py` and the checks of
+`option_checks.py`. `spec.py` is generated from it, as are other packages' `TypedDict`s. `wire.py` and
+`wire_limits.py` convert options to a request and back. `process.py` is a handle to a process over RPC,
 `process_info.py` converts its status and exit reason, and `usage.py` adds up what it has used. `lineage.py`
 and `tree_status.py` describe supervision trees. `waiting.py` and `approval_waits.py` keep waits for approval
 out of time limits.

@@ -10,7 +10,7 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from wetware.base.deadline import Deadline
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import capability_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable

@@ -1,18 +1,14 @@
-"""Converts spawn arguments to and from a `SpawnRequest`. Clients and guests write it; nodes read it.
+"""Converts the options of a spawn to and from a `SpawnRequest`. Clients and guests write it; nodes read it.
 
-Invariants:
-
-1. An argument that is sent unchanged needs no code here: it is written to, and read from, the `SpawnRequest`
-   field of the same name. An unset field means that the argument was not given.
-2. A request grants nothing by itself: `host/executor_capability.py` and `host/guest_sessions.py` decide what
-   the process gets.
+Invariant: a request grants nothing by itself. `host/executor_capability.py` and `host/guest_sessions.py`
+decide what the process gets.
 """
 
 from __future__ import annotations
 
 import sys
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, cast
 
 from wetware.base.limit_table import LimitFields, non_default, parse_limits
 from wetware.capnp.client import Client
@@ -22,8 +18,8 @@ from wetware.capnp.runtime import Server
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import SpawnRequest
 from wetware.spawn.calls.host_objects import as_capability
-from wetware.spawn.lineage import Lineage, current_lineage
-from wetware.spawn.spec import SpawnSpec, capability_of, is_isolated, reuse_label_of
+from wetware.spawn.lineage import current_lineage
+from wetware.spawn.options import Options, capability_of, changed
 from wetware.spawn.wire_limits import encode_limits
 
 if TYPE_CHECKING:
@@ -43,14 +39,16 @@ if TYPE_CHECKING:
 __all__ = [
     "PROTOCOL_REVISION",
     "ProgramForFiles",
-    "decode_spawn_arguments",
+    "decode_isolation",
+    "decode_options",
     "new_spawn_request",
     "offered_capability",
-    "session_arguments",
+    "session_options",
 ]
 
 PROTOCOL_REVISION: Final = 6
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
+MAX_REUSE_LABEL_LENGTH: Final = 256
 
 _OUTPUT_MODES_TO_WIRE: Final = {
     "null": SpawnRequest.Output.NULL,
@@ -59,22 +57,12 @@ _OUTPUT_MODES_TO_WIRE: Final = {
     "inherit": SpawnRequest.Output.INHERIT,
 }
 _OUTPUT_MODES_FROM_WIRE: Final = {output: name for name, output in _OUTPUT_MODES_TO_WIRE.items()}
-_ARGUMENTS_WITHOUT_SESSION: Final = {"local": {"host": ""}}
-"""The arguments for a request without a session. The default of `local` would reveal the host name."""
-_CHANNELS_FROM_WIRE: Final = {
+_CHANNELS_FROM_WIRE: Final[Mapping[SpawnRequest.Channel, Literal["auto", "listener", "stream", "none"]]] = {
     SpawnRequest.Channel.AUTOMATIC: "auto",
     SpawnRequest.Channel.STREAM: "stream",
     SpawnRequest.Channel.LISTENER: "listener",
     SpawnRequest.Channel.NONE: "none",
 }
-_TRANSLATED_ARGUMENTS: Final = frozenset(
-    {"args", "name", "env", "dirs", "limits", "stdin", "stdout", "stderr"}
-    | {"executor", "cap_store", "capabilities", "view", "isolation", "isolation_label"}
-)
-"""The arguments that are represented differently in the request."""
-_PASS_THROUGH_ARGUMENTS: Final = tuple(
-    name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED_ARGUMENTS
-)
 
 
 class ProgramForFiles(NamedTuple):
@@ -111,81 +99,86 @@ def offered_capability(given: object) -> Client | Server | None:
 
 
 def new_spawn_request(
-    spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: bool
+    options: Options, spawner: Spawner, *, output: str, inherits: bool
 ) -> SpawnRequest_Builder:
     """Build the `SpawnRequest` for a new process. The caller still has to set the program.
 
     Args:
-        spec: The spawn arguments.
+        options: The options of the spawn.
         spawner: The requester, which can grant only capabilities that it holds.
         output: The default for `stdout` and `stderr`. The node is asked to retain the end of each stream,
-            unless `spec` sets it to "null".
+            unless `options` set it to "null".
         inherits: Whether the node can pass on the spawner's output. If not, an inherited stream becomes a
             pipe, and the caller must copy it (`output_copy.py`).
 
     Raises:
         LocalError: An argument is invalid, or the spawner lacks a capability that it tries to grant.
     """
-    given, own = cast("dict[str, Any]", spec), spawner.session
+    own, stdout, stderr = spawner.session, options.stdout, options.stderr
     request = SpawnRequest.new(
-        stdout=_output_mode_to_wire(given.get("stdout", output), inherits=inherits),
-        stderr=_output_mode_to_wire(given.get("stderr", output), inherits=inherits),
-        retain_stdout=given.get("stdout") != "null",
-        retain_stderr=given.get("stderr") != "null",
-        isolated=is_isolated(given.get("isolation", "shared")),
+        stdout=_output_mode_to_wire(stdout or output, inherits=inherits),
+        stderr=_output_mode_to_wire(stderr or output, inherits=inherits),
+        retain_stdout=stdout != "null",
+        retain_stderr=stderr != "null",
+        isolated=options.is_isolated,
     )
     # Empty fields stay null, which reads the same and takes no time to write or read.
-    if not inherits and "inherit" in (given.get("stdout"), given.get("stderr")):
-        if given.get("detached"):
+    if not inherits and "inherit" in (stdout, stderr):
+        if options.detached:
             raise LocalError(
                 "a detached process cannot inherit this program's output: read it with `ww logs`"
             )
         request.log_pipes = True
         # A pipe that the caller has asked for keeps only its unread bytes.
-        request.retain_stdout = given.get("stdout") not in ("null", "pipe")
-        request.retain_stderr = given.get("stderr") not in ("null", "pipe")
-    if given.get("name"):
-        request.name = given["name"]
-    if given.get("isolation") == "auto":
+        request.retain_stdout = stdout not in ("null", "pipe")
+        request.retain_stderr = stderr not in ("null", "pipe")
+    if options.name:
+        request.name = options.name
+    if options.isolation == "auto":
         request.may_share = True
-    if label := reuse_label_of(given):
+    if label := options.reuse_label:
         request.reuse_label = label
-    if given.get("args"):
-        request.args = list(given["args"])
-    if given.get("env"):
-        request.env = [{"name": name, "value": value} for name, value in given["env"].items()]
-    if (limits := given.get("limits")) is not None and (fields := _limits_to_wire(limits)):
+    if options.args:
+        request.args = list(options.args)
+    if options.env:
+        request.env = [{"name": name, "value": value} for name, value in options.env.items()]
+    if options.limits is not None and (fields := _limits_to_wire(options.limits)):
         request.limits = fields
-    for name in given.keys() - _TRANSLATED_ARGUMENTS:
-        if given[name] is not None and hasattr(SpawnRequest, name):
-            setattr(request, name, capability_of(given[name]))
+    if options.parent is not None:
+        request.parent = capability_of(options.parent)
+    if options.link:
+        request.link = True
+    if options.detached:
+        request.detached = True
+    if options.numbered:
+        request.numbered = True
     if (lineage := current_lineage()) is not None:
         request.lineage = lineage.fields()
-    stdin = given.get("stdin", "closed")
+    stdin = "closed" if options.stdin is None else options.stdin
     if isinstance(stdin, bytes):
         request.stdin, request.stdin_content = SpawnRequest.Input.CONTENT, stdin
     elif stdin == "pipe":
         request.stdin = SpawnRequest.Input.PIPE
     elif stdin != "closed":
         raise LocalError(f"unsupported stdin {stdin!r}; choose 'closed', 'pipe', or give bytes")
-    if executor := given.get("executor"):
+    if executor := options.executor:
         held = spawner.executor
         request.session.exec = (
             held if executor == "all" else held.narrowed(cluster=executor == "cluster").executor
         )
-    if given.get("view") or executor == "cluster":
+    if options.view or executor == "cluster":
         if not own.view:
             raise LocalError("cannot grant the cluster view: the spawning program does not have it")
         request.session.view = own.view
-    if cap_store := given.get("cap_store"):
+    if cap_store := options.cap_store:
         request.session.cap_store = own.cap_store if cap_store is True else capability_of(cap_store)
         if not request.session.cap_store:
             raise LocalError("cannot grant a capability store: this program was not granted one")
-    if capabilities := given.get("capabilities"):
+    if capabilities := options.capabilities:
         extras = request.session.init_extra(len(capabilities))
-        for extra, (key, held) in zip(extras, capabilities.items(), strict=True):
-            extra.name, extra.client = key, as_capability(held)
-    if dirs := _resolve_volumes(given.get("dirs"), spawner):
+        for extra, (key, each) in zip(extras, capabilities.items(), strict=True):
+            extra.name, extra.client = key, as_capability(each)
+    if dirs := _resolve_volumes(options.dirs, spawner):
         for place, (path, granted) in zip(request.init_dirs(len(dirs)), dirs.items(), strict=True):
             place.path, place.volume = path, granted
     return request
@@ -223,53 +216,48 @@ def _resolve_volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
 
 
 # --- reading ---
-def decode_spawn_arguments(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
-    """Decode a request's spawn arguments, except its program, limits, lists, parent and links.
+def decode_options(request: SpawnRequest, inherited: tuple[object, object]) -> Options:
+    """Decode a request's options, except its limits, lists, parent and link.
 
     Args:
         request: The request from a client or a guest.
-        inherited: The spawner's output streams, by name.
+        inherited: The spawner's stdout and stderr.
 
     Raises:
-        LocalError: A detached process requests a pipe, which would have no reader.
+        LocalError: A detached process requests a pipe, which would have no reader, or a label is too long.
     """
-    given = non_null_fields(request)
-    arguments: dict[str, Any] = {
-        **(session_arguments(request.session) if "session" in given else _ARGUMENTS_WITHOUT_SESSION),
-        **{
-            name: _detached_copy(value)
-            for name in _PASS_THROUGH_ARGUMENTS
-            if (value := getattr(request, name))
-        },
-        "name": (request.name or None) if "name" in given else None,
-        "channel": _CHANNELS_FROM_WIRE.get(request.channel, "auto"),
-        "numbered": request.numbered,
-    }
-    if "lineage" in given:
-        arguments["lineage"] = Lineage.read(request.lineage)
-    if (stdin := request.stdin) == SpawnRequest.Input.PIPE:
-        arguments["stdin"] = "pipe"
-    elif stdin == SpawnRequest.Input.CONTENT:
-        arguments["stdin"] = bytes(request.stdin_content)
-    for name, requested in (("stdout", request.stdout), ("stderr", request.stderr)):
-        kind = _OUTPUT_MODES_FROM_WIRE.get(requested, "null")
-        if kind == "pipe" and request.detached:
-            raise LocalError("a detached process cannot pipe its output; capture it instead")
-        arguments[name] = inherited[name] if kind == "inherit" else kind
-    return arguments
+    given, detached = non_null_fields(request), request.detached
+    stdin: str | bytes = "pipe" if request.stdin == SpawnRequest.Input.PIPE else "closed"
+    if request.stdin == SpawnRequest.Input.CONTENT:
+        stdin = bytes(request.stdin_content)
+    stdout, stderr = (_OUTPUT_MODES_FROM_WIRE.get(each, "null") for each in (request.stdout, request.stderr))
+    if detached and "pipe" in (stdout, stderr):
+        raise LocalError("a detached process cannot pipe its output; capture it instead")
+    return changed(
+        decode_isolation(request, session_options(request.session) if "session" in given else Options()),
+        name=(request.name or None) if "name" in given else None,
+        channel=_CHANNELS_FROM_WIRE.get(request.channel, "auto"),
+        numbered=request.numbered,
+        detached=detached,
+        stdin=stdin,
+        stdout=inherited[0] if stdout == "inherit" else stdout,
+        stderr=inherited[1] if stderr == "inherit" else stderr,
+    )
 
 
-def _detached_copy(value: Any) -> Any:
-    """Copy a value if it is a view into the message. A view would keep the whole message in memory."""
-    return bytes(value) if isinstance(value, memoryview) else value
+def decode_isolation(request: SpawnRequest, options: Options) -> Options:
+    """Add the mode and the label of a request to `options`. Raises `LocalError` if the label is too long."""
+    if label := request.reuse_label if "reuse_label" in non_null_fields(request) else "":
+        if len(label) > MAX_REUSE_LABEL_LENGTH:
+            raise LocalError(f"the label has {len(label)} characters: use at most {MAX_REUSE_LABEL_LENGTH}")
+        return changed(options, isolation="account", isolation_label=label)
+    if request.isolated:
+        return changed(options, isolation="auto" if request.may_share else "process")
+    return options
 
 
-def session_arguments(session: Session) -> dict[str, Any]:
-    """Return the spawn arguments for the capabilities in a spawner's `Session`, except its `extra`."""
-    local = session.local
-    return {
-        "view": session.view or None,
-        "executor": session.exec or None,
-        "cap_store": session.cap_store or None,
-        "local": {"host": local.host, "peer": local.peer, "server": local.server},
-    }
+def session_options(session: Session) -> Options:
+    """Return the options for the capabilities in a spawner's `Session`, except its `extra`."""
+    return Options(
+        view=session.view or None, executor=session.exec or None, cap_store=session.cap_store or False
+    )

@@ -18,6 +18,7 @@ from wetware.sandbox.function_source import last_function_name, source_of
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import plain_field
 from wetware.spawn.calls.received_values import received
+from wetware.spawn.options import Kind, parse
 from wetware.work.core.functions import BUILT_IN_NAMES, PendingWaitsReport
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
 from wetware.work.node.function_turn import BEGIN_SNIPPET, RESULT_SNIPPET, RESUME_SNIPPET
@@ -81,21 +82,22 @@ async def run_function(
         LocalError: there are too few or too many answers, an approval's answer is not a decision, or the
             function does not end.
     """
-    variables = [*(spec.get("capabilities") or ()), *(spec.get("values") or ())]
+    options = parse(Kind.INTERPRETER, spec, "interpreter")
+    variables = [*(options.capabilities or ()), *(options.values or ())]
     if isinstance(function, str):
         source, name = function, last_function_name(function)
     elif inspect.isfunction(function):
         source, name = (
-            source_of(function, [*variables, *BUILT_IN_NAMES], typed=spec.get("typed")),
+            source_of(function, [*variables, *BUILT_IN_NAMES], typed=options.typed),
             function.__name__,
         )
     else:
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
     if isinstance(answers, str | dict):
         raise LocalError(f"`answers` must be a list with one answer for each question, not {answers!r:.80}")
-    if spec.get("typed"):
+    if options.typed:
         arguments = tuple(pack(each).sealed() for each in arguments)
-    async with Session(node, spec) as session:
+    async with Session(node, options) as session:
         await session.run(_SKIP_SNIPPET, values={"__seconds": 0.0}, timeout=PRACTICALLY_INFINITE_SECONDS)
         await session.import_built_ins([each for each in BUILT_IN_NAMES if each not in variables])
         driver = _Driver(session, answers)

@@ -11,8 +11,9 @@ Tests: `tests/gateway/test_mcp_route.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypedDict, cast
+from typing import TYPE_CHECKING, TypedDict
 
+from wetware.base.limit_table import non_default
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LocalError
 from wetware.kept.client import KeptSandboxes, RelayedSandbox
@@ -21,11 +22,10 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.access import Principal
 from wetware.services.blobs.rights import BlobRights
 from wetware.spawn.process_info import exit_reason_fields
+from wetware.wasm.limits import Limits
 from wetware.wasm.python.command_files import shell_commands
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from wetware.capnp.runtime import Server
     from wetware.cluster.keys.identity import PeerId
     from wetware.schema.process_capnp import ExitReason_Fields
@@ -82,17 +82,16 @@ class AgentMethods:
 
     async def describe_template(self, template: str) -> TemplateDescription:
         """Describe a template. Raises `NotFoundError` unless the account may use it."""
-        spec = (await self._registry.sandbox_template(str(self._account), template)).sandbox_spec
-        names, limits = cast("Mapping[str, list[str]]", spec), cast("Mapping[str, dict[str, float]]", spec)
+        options = (await self._registry.sandbox_template(str(self._account), template)).sandbox
         return {
-            "packages": list(names.get("packages", ())),
-            "installable": list(names.get("installable", ())),
-            "dirs": list(names.get("dirs", ())),
-            "capabilities": [*names.get("capabilities", ()), *names.get("grants", ())],
-            "network": bool(spec.get("network") or spec.get("secret_headers")),
+            "packages": [*map(str, options.packages)],
+            "installable": list(options.installable),
+            "dirs": [*map(str, options.dirs or ())],
+            "capabilities": [*(options.capabilities or ()), *(options.grants or ())],
+            "network": bool(options.network or options.secret_headers),
             "shell": bool(shell_commands()),
-            "limits": limits.get("limits", {}),
-            "step_limits": limits["step_limits"],
+            "limits": Limits.of(options.limits).as_dict(),
+            "step_limits": non_default(Limits.of(options.step_limits).given),
         }
 
     async def run_command(

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from wetware.kept.extension import KeptExtension
     from wetware.kv.extension import KvExtension
     from wetware.services.blobs.server import NodeBlobs
+    from wetware.spawn.options import Options
     from wetware.tokens.service import TokenService
     from wetware.work.extension import WorkExtension
 
@@ -100,10 +101,10 @@ class TokensExtension(Extension):
 
         return MethodServer(lambda: self._service_for(account, ADMIN_GRANT).operator_methods())
 
-    async def sandbox_spec(self, account: str, template: str) -> Mapping[str, object]:
-        """Return the stored arguments of a sandbox. Raises `NotFoundError` unless they are permitted."""
+    async def sandbox_options(self, account: str, template: str) -> Options:
+        """Return the options of a sandbox. Raises `NotFoundError` unless they are permitted."""
         found = await self.service().registry.sandbox_template(account, template)
-        return found.sandbox_spec_for(self._policy.decide(PeerId.parse(account)).packages)
+        return found.sandbox_for(self._policy.decide(PeerId.parse(account)).packages)
 
     async def purge(self, account: PeerId) -> None:
         """Revoke all tokens of an account."""

@@ -38,7 +38,7 @@ async def prepare_templates(registry: Registry, kept: KeptExtension, account: st
     for name in E2B_TEMPLATES:
         try:
             template = await registry.template(account, name)
-            if template.extras and not template.sandbox_spec.get("dirs"):  # it would lock a volume
+            if template.extras and not template.sandbox.dirs:  # it would lock a volume
                 record = Record(template=name, env={"HOME": E2B_HOME}, created=0.0)
                 (running, _), _ = await kept.keeper().launcher.launch(account, record, Origin())
                 await running.close()

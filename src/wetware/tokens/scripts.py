@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
-from wetware.base.limit_table import DEFAULTS, parse_limits, resolve
+from wetware.base.limit_table import DEFAULTS
 from wetware.errors import LocalError
 from wetware.host.run_clock import RunClock, elapsed_cap
 from wetware.process.reasons import Limit, is_deadline
@@ -14,10 +14,11 @@ from wetware.sandbox.agent_limits import AGENT_LIMITS
 from wetware.sandbox.result import replaced
 from wetware.sandbox.run import run_observed
 from wetware.sandbox.running import ActiveRun, EndedRun
+from wetware.spawn.options import Options, changed
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from wetware.client.remote import RemoteNode
     from wetware.host.executor import Executor
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.tokens.client import RunOutcome
     from wetware.tokens.templates import Template
 
-__all__ = ["INTERPRETER_BYTES", "outcome_of", "run_on_clock", "script_spec"]
+__all__ = ["INTERPRETER_BYTES", "outcome_of", "run_on_clock", "script_options"]
 
 OUTPUT_BYTES: Final = 32 << 20
 """The default output limit, which holds a million 64-bit numbers."""
@@ -39,10 +40,10 @@ MAX_OUTCOME_BYTES: Final = 46 << 20
 _MAX_TEXT_BYTES: Final = 1 << 20
 
 
-def script_spec(
+def script_options(
     template: Template, node: RemoteNode, seconds: float | None, memory: int | None
-) -> tuple[dict[str, object], float]:
-    """Return the stored arguments of a script's run, and its timeout for `run_on_clock`. Raises `LocalError`.
+) -> tuple[Options, float]:
+    """Return the options of a script's run, and its timeout for `run_on_clock`. Raises `LocalError`.
 
     Args:
         template: Its limits are the ceiling.
@@ -52,7 +53,7 @@ def script_spec(
     """
     if seconds is not None and not seconds > 0:
         raise LocalError(f"invalid timeout {seconds}: use a positive number of seconds")
-    asked = parse_limits(cast("dict[str, object]", template.run_spec["limits"]))
+    asked = Limits.of(template.run.limits).as_dict()
     if asked.get("output") is None:
         asked["output"] = min(OUTPUT_BYTES, node.max_output or OUTPUT_BYTES)
     if asked.get("files") is None:
@@ -66,18 +67,18 @@ def script_spec(
         asked["memory"] = min(memory + INTERPRETER_BYTES, ceiling)
     allowed = min(each for each in (seconds, asked.get("deadline"), node.max_deadline) if each is not None)
     asked["deadline"] = min(elapsed_cap(allowed), node.max_deadline or math.inf)
-    return {**template.run_spec, "limits": Limits.of(resolve(asked, {}, {})).stored()}, allowed
+    return changed(template.run, limits=Limits.of(asked)), allowed
 
 
 async def run_on_clock(
-    node: RemoteNode, script: str, spec: Mapping[str, object], seconds: float, turn: Turn, executor: Executor
+    node: RemoteNode, script: str, options: Options, seconds: float, turn: Turn, executor: Executor
 ) -> Result:
     """Run a script for `seconds` of its own time. `node` must be a session on the node of `executor`."""
     clocks: list[RunClock] = []
 
     def on_start(running: ActiveRun) -> None:
         if not isinstance(running.process, EndedRun) and (process := executor.find(running.process.pid)):
-            turn.process, granted = process, cast("Mapping[str, object]", spec.get("capabilities") or {})
+            turn.process, granted = process, options.capabilities or {}
             clocks.append(
                 RunClock(
                     process, seconds, lambda why: executor.apply(Kill(process.entry, why)), granted.values()
@@ -85,7 +86,7 @@ async def run_on_clock(
             )
 
     try:
-        result = await run_observed(node, script, spec, on_start)
+        result = await run_observed(node, script, options, on_start)
     finally:
         for clock in clocks:
             clock.close()

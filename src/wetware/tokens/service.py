@@ -190,7 +190,7 @@ class TokenService:
             template = await self.registry.template(str(use.account), use.template)
         except LocalError:  # it is removed, no longer permitted, or unreadable
             return False
-        return bool(template.sandbox_spec.get("public_ports"))
+        return template.sandbox.public_ports
 
     def _membrane_of(self, use: _Use, confirmed: float) -> Membrane:
         membrane = self._membranes.setdefault(use, Membrane(self._hold_if_unconfirmed))

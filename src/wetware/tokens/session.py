@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING
 
 from wetware.errors import LimitError, LocalError, NodeStoppingError
 from wetware.host.run_gate import Kind
@@ -20,13 +20,13 @@ from wetware.process.reasons import NODE_CPU, Limit, NodeLost, Shutdown
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import Result
 from wetware.services.reuse_labels import combined_label
-from wetware.tokens.scripts import INTERPRETER_BYTES, outcome_of, run_on_clock, script_spec
+from wetware.spawn.options import Options, Role, changed
+from wetware.tokens.scripts import INTERPRETER_BYTES, outcome_of, run_on_clock, script_options
 from wetware.tokens.templates import DEFAULT_TEMPLATE
-from wetware.work.job_types import JobSpec
 from wetware.work.node.names import resolve_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from wetware.accounts.work_session import WorkSession
     from wetware.cluster.keys.identity import PeerId
@@ -36,15 +36,13 @@ if TYPE_CHECKING:
 
 __all__ = ["TokenSession", "wait_until_revoked"]
 
-_OFFLINE_KEYS: Final = frozenset({"packages", "imports", "env", "limits", "isolation", "dirs", "secrets"})
+
+def _has_network(options: Options) -> bool:
+    return bool(options.having(Role.GRANT, unless=Role.OFFLINE))
 
 
-def _has_network(spec: Mapping[str, object]) -> bool:
-    return any(value for key, value in spec.items() if key not in _OFFLINE_KEYS)
-
-
-def _is_repeatable(spec: Mapping[str, object]) -> bool:
-    return not (_has_network(spec) or has_volume(spec))
+def _is_repeatable(options: Options) -> bool:
+    return not (_has_network(options) or has_volume(options))
 
 
 async def wait_until_revoked() -> None:
@@ -85,11 +83,11 @@ class TokenSession:
 
     async def has_network(self, template: str) -> bool:
         """Return whether a template grants any host, or any object that could lead to one."""
-        return _has_network((await self._registry.template(str(self.account), template)).run_spec)
+        return _has_network((await self._registry.template(str(self.account), template)).run)
 
     async def is_repeatable(self, template: str) -> bool:
         """Return whether a template's runs can have no effects."""
-        return _is_repeatable((await self._registry.template(str(self.account), template)).run_spec)
+        return _is_repeatable((await self._registry.template(str(self.account), template)).run)
 
     async def run(
         self,
@@ -107,22 +105,22 @@ class TokenSession:
     ) -> dict[str, object]:
         """Run a script in a fresh process. Return a `RunOutcome` with the files that `fetch` names.
 
-        Only runs with the same template and `label` share a worker. For the limits, see `script_spec`.
+        Only runs with the same template and `label` share a worker. For the limits, see `script_options`.
         `max_wait` bounds the seconds in the node's queue.
         """
         account, gate = str(self.account), self._kept.gate()
         async with gate.turn(account, Kind.RUN, max_wait=max_wait) as turn:
             node = self.node()
             found = await self._registry.template(account, template)
-            self._kept.check_node(cast("list[str]", found.sandbox_spec.get("where", ())))
-            stored, allowed = script_spec(found, node, seconds, memory)
-            if label or stored["isolation"] == "account" or node.must_reuse_workers:
+            self._kept.check_node(found.sandbox.where)
+            options, allowed = script_options(found, node, seconds, memory)
+            if label or options.isolation == "account" or node.must_reuse_workers:
                 name = template or DEFAULT_TEMPLATE
-                stored["isolation_label"] = combined_label(name, stored.get("env"), label)
-            spec = {**await resolve_spec(node, stored, JobSpec), "stdin": stdin, "files": files}
-            script = Snippet(source, script=True, may_await=bool(spec.get("capabilities")), fetch=fetch or ())
+                options = changed(options, isolation_label=combined_label(name, options.env, label))
+            options = changed(await resolve_spec(node, options), stdin=stdin, files=files)
+            script = Snippet(source, script=True, may_await=bool(options.capabilities), fetch=fetch or ())
             try:
-                start = partial(run_on_clock, node, script, spec, allowed, turn, gate.executor)
+                start = partial(run_on_clock, node, script, options, allowed, turn, gate.executor)
                 result = await gate.with_memory(start, max_wait)
             except LimitError as error:
                 if error.limit == "files":  # a client or the queue would repeat a `LimitError` in vain
@@ -132,7 +130,7 @@ class TokenSession:
                 # The interpreter does not fit into the requested memory. A retry would fail too.
                 reason = Limit("memory", error.used, error.allowed)
                 result = Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason)
-        is_repeatable = _is_repeatable(found.run_spec)
+        is_repeatable = _is_repeatable(found.run)
         if isinstance(result.reason, Shutdown) and is_repeatable:
             raise NodeStoppingError
         outcome = outcome_of(result, fetch or ())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypedDict, cast
+from typing import TYPE_CHECKING, TypedDict
 
 from wetware.accounts.work_session import WorkSession
 from wetware.errors import LocalError, RemoteError
@@ -13,8 +13,6 @@ from wetware.work.core.waiting import RunsElsewhereError
 from wetware.work.node.admission import AdmissionControl
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from wetware.kv.cluster_store import ClusterStore
     from wetware.tokens.registry import Registry
     from wetware.tokens.templates import Template
@@ -47,18 +45,18 @@ async def template_users(store: ClusterStore, registry: Registry, work: WorkExte
         )
         try:
             template = await registry.sandbox_template(account, name)
-            if where := template.sandbox_spec.get("where"):
+            if where := template.sandbox.where:
                 work.check_placement(where)
         except RunsElsewhereError:  # this node's policy and volumes say nothing about it
             user["limits"] = _sizes(template)
         except (LocalError, RemoteError) as error:
             user["problem"] = str(error)
         else:
-            user["limits"], given = _sizes(template), template.sandbox_spec["limits"]
-            user["problem"] = await admission.refusal_reason(account, {**template.run_spec, "limits": given})
+            user["limits"] = _sizes(template)
+            user["problem"] = await admission.refusal_of(account, template.sandbox)
     return users
 
 
 def _sizes(template: Template) -> dict[str, int]:
-    limits = Limits.of(cast("Mapping[str, object]", template.sandbox_spec["limits"]))
+    limits = Limits.of(template.sandbox.limits)
     return {"memory": limits.memory, "files": limits.file_bytes}

@@ -5,7 +5,7 @@ watches these records, checks its policy, and claims a task under its own lease.
 nodes can claim its tasks. The files here are mostly the client's side, `core/` makes the decisions, `node/`
 runs the tasks, and `monitor/` reports on them.
 
-- Jobs: `jobs.py` is a queue, with the options of `job_types.py` and the checks of `job_checks.py`.
+- Jobs: `jobs.py` is a queue, with the results of `job_types.py` and the checks of `job_checks.py`.
   `core/schedule.py` chooses the next job, `core/groups.py` limits groups, `core/retries.py` times retries,
   and `core/timetable.py` has schedules. `node/job_runner.py` runs a job, `results.py` encodes its result, and
   `queue_records.py` reads results.

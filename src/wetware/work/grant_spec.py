@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from wetware.errors import LocalError
 from wetware.kv.client import Store
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import capability_of
 
 if TYPE_CHECKING:
     from wetware.leashes.leash import Leash

@@ -18,9 +18,9 @@ from wetware.base.system.host_paths import open_host_path
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.sandbox.function_source import ITEM_VARIABLE, CheckedSource, source_with_call
-from wetware.sandbox.run import converting_files
+from wetware.sandbox.run import converting_files, source_only_options
 from wetware.sandbox.source_text import reject_file_name
-from wetware.spawn.arguments import check_values
+from wetware.spawn.options import Options, Role, check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
 from wetware.wasm.python.path_conflicts import checking_paths
 from wetware.work.programs import read_program, warn_about_packages
@@ -180,19 +180,11 @@ def check_types(kind: type, **arguments: object) -> None:
             raise LocalError(f"invalid {name} {value!r:.60}: use a {kind.__name__}")
 
 
-async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) -> tuple[str | bytes, str]:
+async def source_of(program: object, options: Options, *, fetch: bool) -> tuple[str | bytes, str]:
     """Return a queue's program as source code, or as the content and the suffix of a program file."""
     if inspect.isfunction(program):
-        source = source_with_call(
-            program,
-            ITEM_VARIABLE,
-            [
-                *(stored.get("values") or ()),
-                *(stored.get("capabilities") or ()),
-                *(stored.get("grants") or ()),
-            ],
-            typed=stored.get("typed"),
-        )
+        variables = [*(options.values or ()), *(options.capabilities or ())]
+        source = source_with_call(program, ITEM_VARIABLE, variables, typed=options.typed)
         return source, ""
     if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)
@@ -202,10 +194,9 @@ async def source_of(program: object, stored: Mapping[str, Any], *, fetch: bool) 
         return source, ""
     if not isinstance(program, str | Path | bytes):
         raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
-    if any(map(stored.get, ("typed", "values", "files", "packages", "imports"))):
+    if options.having(Role.FOR_SOURCE):
         raise LocalError(
-            "`typed`, `values`, `files`, `packages` and `imports` cannot be used with a program file or "
-            "folder: pass Python source"
+            f"{source_only_options()} cannot be used with a program file or folder: pass Python source"
         )
     if not isinstance(program, bytes) and not await asyncio.to_thread((path := Path(program)).is_dir):
         content = await asyncio.to_thread(_read_file, path)

@@ -1,4 +1,4 @@
-"""The arguments, results and states of jobs."""
+"""The results and states of jobs."""
 
 from __future__ import annotations
 
@@ -6,29 +6,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from wetware.sandbox.result import Result
-from wetware.work.stored_spec import SourceWorkSpec
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from wetware.process.reasons import ExitReason
     from wetware.work.core.waiting import WaitingReason
 
-__all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
-
-
-class JobSpec(SourceWorkSpec, total=False):
-    """The inputs, rights and limits of each job: those of `SourceWorkSpec`, and the following.
-
-    These are the arguments of `run` that can be stored and used after the caller has disconnected.
-
-    Attributes:
-        stdin: the content of standard input.
-        secrets: further environment variables, each with the name of the secret that provides its value.
-    """
-
-    stdin: str | bytes
-    secrets: Mapping[str, str]
+__all__ = ["Attempt", "JobResult", "JobState"]
 
 
 class Attempt(NamedTuple):

@@ -12,8 +12,9 @@ from wetware.base.text import to_utf8
 from wetware.errors import BrokenError, LimitError, LocalError, NotRunnableError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
+    from wetware.spawn.options import Options
     from wetware.work.access import Access
 
 __all__ = [
@@ -37,14 +38,14 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
     return await asyncio.to_thread(_with_packages, Path(program)) or content
 
 
-def check_packages_and_imports(stored: Mapping[str, Sequence[str]]) -> None:
+def check_packages_and_imports(options: Options) -> None:
     """Raise `LocalError` for a name with which every run would fail, before it replaces working code."""
-    if stored.get("packages") or stored.get("imports"):
+    if options.packages or options.imports:
         from wetware.packages.index_wheels import check_requirements
         from wetware.wasm.python.preloading import encode_imports_file
 
-        check_requirements(stored.get("packages") or ())
-        encode_imports_file(stored.get("imports") or ())
+        check_requirements([*map(str, options.packages or ())])
+        encode_imports_file(options.imports or ())
 
 
 async def packages_with_header(source: str, given: Sequence[str], access: Access) -> list[str] | None:
@@ -74,17 +75,17 @@ async def packages_with_header(source: str, given: Sequence[str], access: Access
     return packages
 
 
-def warn_about_imports(stored: Mapping[str, Sequence[str]]) -> None:
+def warn_about_imports(options: Options) -> None:
     """Report a wrong name in `imports`. This is not an error: isolated work runs without that module.
 
     With `packages`, only the node that fetches them knows their modules.
     """
-    if stored.get("imports") and not stored.get("packages"):
+    if options.imports and not options.packages:
         from wetware.sandbox.packages import check_modules_in
         from wetware.wasm.python.preloading import encode_imports_file
 
         try:
-            check_modules_in((), encode_imports_file(stored["imports"]))
+            check_modules_in((), encode_imports_file(options.imports))
         except NotRunnableError as error:
             _log.warning("the option `imports` has a wrong name: %s", error)
 

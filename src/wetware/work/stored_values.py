@@ -16,7 +16,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.base.values.plain_values import to_sendable
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from wetware.base.steps import Steps
 
@@ -28,14 +28,14 @@ def stored_value(value: object, *, typed: bool) -> object:
     return (pack(value) if typed else Packed(to_sendable(value))).sealed()
 
 
-def for_program(stored: object, spec: Mapping[str, object]) -> object:
-    """Return a stored value for the `values` of a run with these options."""
-    return opened(stored) if spec.get("typed") else opened(stored).plain
+def for_program(stored: object, *, typed: bool) -> object:
+    """Return a stored value for the `values` of a run."""
+    return opened(stored) if typed else opened(stored).plain
 
 
-def for_function(arguments: Sequence[object], spec: Mapping[str, object]) -> object:
+def for_function(arguments: Sequence[object], *, typed: bool) -> object:
     """Return a function's stored arguments. There can be very many, so a typed one opens them itself."""
-    if spec.get("typed"):
+    if typed:
         return Packed(list(arguments))
     return [opened(each).plain if is_envelope(each) else each for each in arguments]
 

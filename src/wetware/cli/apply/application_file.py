@@ -19,21 +19,22 @@ from wetware.base.text import NotTextError, decode_text, parse_toml
 from wetware.cli.apply.key_lines import KeyPath, key_lines
 from wetware.cli.work import actor_class, function, job, service
 from wetware.cli.work.options import read_input
-from wetware.durable_actors.client import ActorClassSpec
 from wetware.durable_actors.written_grant import parse_actor_grant
 from wetware.errors import LocalError
-from wetware.spawn.arguments import OPTIONS, check_values
+from wetware.spawn.options import OPTIONS, Kind, accepted_by, check_values
 from wetware.wasm.compiling.runnable import SPIN_ADVICE
 from wetware.work.core.functions import FUNCTIONS_QUEUE
-from wetware.work.function_definitions import FunctionSpec
-from wetware.work.job_types import JobSpec
 from wetware.work.ownership import KINDS, Part
-from wetware.work.services import ServiceSpec
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-__all__ = ["COMMANDS", "OTHER_KEYS", "ApplicationFile", "Declaration", "options_by_key"]
+__all__ = ["COMMANDS", "OPTION_KINDS", "OTHER_KEYS", "ApplicationFile", "Declaration", "options_by_key"]
+
+
+def _key_of(flag: str) -> str:
+    return flag.removeprefix("--").replace("-", "_")
+
 
 COMMANDS: Final = {
     "queue": job.use,
@@ -42,18 +43,26 @@ COMMANDS: Final = {
     "service": service.run,
     "actor": actor_class.register,
 }
+OPTION_KINDS: Final = {
+    "queue": Kind.QUEUE,
+    "function": Kind.FUNCTION,
+    "service": Kind.SERVICE,
+    "actor": Kind.DURABLE_ACTOR,
+}
 OTHER_KEYS: Final = {
-    "queue": ("program", "schedule", "fetch_packages", *OPTIONS.keys() & JobSpec.__optional_keys__),
-    "function": ("program", "fetch_packages", *OPTIONS.keys() & FunctionSpec.__optional_keys__),
+    "queue": ("program", "schedule", "fetch_packages", *accepted_by(Kind.QUEUE)),
+    "function": ("program", "fetch_packages", *accepted_by(Kind.FUNCTION)),
     "schedule": ("item",),
-    "service": ("program", "fetch_packages", *OPTIONS.keys() & ServiceSpec.__optional_keys__),
-    "actor": ("program", "packages", *OPTIONS.keys() & ActorClassSpec.__optional_keys__),
+    "service": ("program", "fetch_packages", *accepted_by(Kind.SERVICE)),
+    "actor": ("program", *accepted_by(Kind.DURABLE_ACTOR)),
 }
 _OPTION_OF_ARGUMENT: Final = {
-    "isolation": "isolated",
-    "executor": "grant",
     "fetch_packages": "no_fetch",
-    "capabilities": "capability",
+    **{
+        name: _key_of(row.flag.names.split()[-1])
+        for name, row in OPTIONS.items()
+        if row.flag and row.flag.is_exclusive
+    },
 }
 """The settings with two spellings, of which a table may use only one. Other lists and tables are merged."""
 _COMMAND_LINE_ONLY: Final = {"name", "remove", "detach", "json", "peer", "ns", "cluster_key", "timeout"}
@@ -63,7 +72,7 @@ _NAME_PATTERN: Final = re.compile(r"\w[\w.-]{0,99}")
 def options_by_key(kind: str) -> dict[str, click.Option]:
     """Return the options that a table of this kind can set."""
     options = (each for each in COMMANDS[kind].params if isinstance(each, click.Option))
-    keyed = {each.opts[0].removeprefix("--").replace("-", "_"): each for each in options}
+    keyed = {_key_of(each.opts[0]): each for each in options}
     return {key: each for key, each in keyed.items() if key not in _COMMAND_LINE_ONLY}
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from wetware.base.text import decode_text
+from wetware.cli.apply.application_file import OPTION_KINDS
 from wetware.cli.apply.compilation import check_program, check_snippet
 from wetware.cli.work.actor_class import class_arguments, load_deployment, split_class
 from wetware.cli.work.options import read_input, source_spec
@@ -18,6 +19,7 @@ from wetware.durable_actors.deployment import Deployment, ServiceDeployer
 from wetware.durable_actors.written_grant import WrittenGrant
 from wetware.errors import LocalError
 from wetware.services.blobs.client import Blobs
+from wetware.spawn.options import Kind, parse
 from wetware.work.dry_run import DryRunAccess
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
@@ -42,7 +44,7 @@ class Call:
         part: the part.
         arguments: the call's keyword arguments.
         uploads: the local directories to upload first, by their paths in the guest.
-        actor_class: for a class of durable actors, its version, whose `spec` is `arguments`.
+        actor_class: for a class of durable actors, its version, whose `options` are `arguments`.
     """
 
     part: Part
@@ -74,8 +76,9 @@ class Call:
     async def send(self, client: ClusterClient, access: Access, *, restart: bool = False) -> Service | None:
         """Make the call. For a service, return the handle whose `ready` reports the outcome."""
         if self.actor_class is not None:
+            options = parse(Kind.DURABLE_ACTOR, self.arguments, "register")
             return await _send_class(
-                client, access, self.actor_class._replace(spec=self.arguments), restart=restart
+                client, access, self.actor_class._replace(options=options), restart=restart
             )
         (kind, name, queue), arguments = self.part, dict(self.arguments)
         for guest, host in self.uploads.items():
@@ -117,7 +120,7 @@ async def _prepare_class(client: ClusterClient, declared: Declaration, folder: P
         deployment = await load_deployment(
             folder / file, class_name, arguments | {"name": declared.part.name}
         )
-    return Call(declared.part, dict(deployment.spec), {}, deployment)
+    return Call(declared.part, dict(deployment.options.given), {}, deployment)
 
 
 async def prepare_call(client: ClusterClient, declared: Declaration, folder: Path) -> Call:
@@ -145,7 +148,7 @@ async def prepare_call(client: ClusterClient, declared: Declaration, folder: Pat
             given["fetch_packages"] = not given.pop("no_fetch")
             named = inspect.signature(Jobs.use if kind == "queue" else Functions.register).parameters
             arguments = {name: given.pop(name) for name in named if name in given}
-            arguments |= await source_spec(client, given)
+            arguments |= await source_spec(client, given, OPTION_KINDS[kind])
     for name, value in declared.arguments.items():
         arguments[name] = _merged(name, arguments.get(name), value)
     uploads = {each.guest: folder / each.host for each in directories}

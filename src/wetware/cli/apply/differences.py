@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.limit_table import LIMITS, STORED_ZERO
 from wetware.base.units import format_duration, format_size
 from wetware.kv.client import Store
+from wetware.spawn.options import OPTIONS, Options
 from wetware.work.core.functions import REGISTERED_FUNCTION_PREFIX, FunctionDefinition
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, QueueConfig, Record, ignoring_damage
 from wetware.work.core.replicas import SERVICE_KEY, VERSION_PREFIX, Service, Version
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
+from wetware.work.stored_spec import NAME_OF_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -34,8 +36,7 @@ _RECORD_TYPES: Final[dict[str, type[Record]]] = {
 _DERIVED_FIELDS: Final = ("continues", "after_format_6", "due", "last", "begun", "holder", "fence")
 _KEY_OF_FIELD: Final = {
     **dict.fromkeys(("source", "blob", "suffix", "name"), "program"),
-    "grants": "capabilities",
-    "patience": "call_timeout",
+    **{key: OPTIONS[name].stored.part_of or name for key, name in NAME_OF_KEY.items()},
     "tries": "max_attempts",
     "at_once": "concurrency",
     "group_at_once": "group_concurrency",
@@ -101,7 +102,7 @@ def _settings(record: Record) -> dict[str, object]:
     if isinstance(record, Service):
         return {"replicas": record.copies}
     fields = {name: value for name, value in asdict(record).items() if name not in _DERIVED_FIELDS}
-    fields |= {"isolation": "shared"} | fields.pop("spec", {})
+    fields |= {"isolation": Options.isolation} | fields.pop("spec", {})
     fields |= fields.pop("serve", None) or {}
     fields |= fields.pop("health", {})
     fields["turn_timeout"] = fields.pop("actor", {}).get("turn_timeout")  # the rest follows from the program

@@ -15,9 +15,10 @@ import click
 from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_connection, where_option
 from wetware.cli.options import DURATION_TYPE, limit_arguments_from_options, limit_options
-from wetware.cli.work.options import pop_resource_options, secret_option, stateless_resource_options
+from wetware.cli.work.options import pop_work_options, work_options
 from wetware.cli.work.service import MAX_REPLICAS, ServiceResult
 from wetware.errors import LocalError
+from wetware.spawn.options import Kind
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
         replicas: int
         where: Sequence[str]
         turn_timeout: float
-        packages: Sequence[str]
 
 
 __all__ = ["class_arguments", "load_deployment", "register", "split_class"]
@@ -90,8 +90,7 @@ def _class_in(module: ModuleType, name: str) -> type:
 async def class_arguments(client: ClusterClient, given: dict[str, object]) -> dict[str, object]:
     """Convert the options of `register` to the arguments of `load_deployment`, without the empty ones."""
     found = {name: given.pop(name) for name in ("replicas", "where", "turn_timeout", "errors")}
-    found["packages"] = list(cast("Sequence[str]", given.pop("packages")))
-    found |= await pop_resource_options(client, given)
+    found |= await pop_work_options(client, given, Kind.DURABLE_ACTOR)
     found["limits"] = limit_arguments_from_options(given)
     return {name: value for name, value in found.items() if value}
 
@@ -123,9 +122,7 @@ async def load_deployment(path: Path, class_name: str, arguments: Mapping[str, o
     multiple=True,
     help="An exception class of FILE whose fields reach the callers. Repeatable.",
 )
-@click.option("--package", "packages", multiple=True, help="A package that may be imported. Repeatable.")
-@stateless_resource_options
-@secret_option
+@work_options(Kind.DURABLE_ACTOR)
 @limit_options
 @client_options
 @json_option

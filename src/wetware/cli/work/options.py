@@ -1,11 +1,14 @@
-"""The options that give inputs, rights and limits to jobs, services and durable functions."""
+"""The options that give inputs, rights and limits to jobs, services, durable functions and actors.
+
+The table of options (`spawn/options.py`) says which flags a command has, and in which order it uses them.
+"""
 
 from __future__ import annotations
 
 import sys
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
@@ -25,22 +28,15 @@ from wetware.cli.options import (
     warn_of_hidden_mounts,
 )
 from wetware.cli.work.durable_capabilities import capability_option, parse_capability_options
+from wetware.spawn.options import OPTIONS, Kind, accepted_by
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = [
-    "file_option",
-    "no_fetch_option",
-    "pop_resource_options",
-    "read_file_options",
-    "read_input",
-    "resource_options",
-    "secret_option",
-]
-__all__ += ["source_options", "source_spec", "stateless_resource_options"]
+__all__ = ["file_option", "no_fetch_option", "pop_work_options", "read_file_options", "read_input"]
+__all__ += ["source_options", "source_spec", "work_options"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
 
@@ -50,13 +46,6 @@ file_option = click.option(
     type=click.Path(),
     multiple=True,
     help="Put a file into the program's working directory. Repeatable.",
-)
-secret_option = click.option(
-    "--secret",
-    "secrets",
-    metavar="VARIABLE=NAME",
-    multiple=True,
-    help="Set an environment variable to the value of a secret (`ww secret`). Repeatable.",
 )
 no_fetch_option = click.option(
     "--no-fetch", is_flag=True, help="Do not fetch the packages that a script's header or a folder declares."
@@ -79,41 +68,48 @@ _DIRECTORY_OPTIONS = (
         help="Mount a volume of the node, writable unless :ro is given. Repeatable.",
     ),
 )
-_ACCESS_OPTIONS = (
-    click.option("--network", is_flag=True, help="Allow the HTTP and TCP access that the node grants you."),
-    click.option(
-        "--http-secret",
-        metavar="HEADER=NAME@HOST",
-        multiple=True,
-        help="With --network: send a secret to HOST as a header that the program never sees. Repeatable.",
-    ),
-    capability_option,
-    isolation_options,
+_http_secret_option = click.option(
+    "--http-secret",
+    metavar="HEADER=NAME@HOST",
+    multiple=True,
+    help="With --network: send a secret to HOST as a header that the program never sees. Repeatable.",
 )
+_OWN_FLAGS: Final = {
+    "files": (file_option,),
+    "capabilities": (capability_option,),
+    "env": (environment_options,),
+    "dirs": _DIRECTORY_OPTIONS,
+    "isolation": (isolation_options,),
+    "secret_headers": (_http_secret_option,),
+}
+"""The flags that have a syntax of their own. `_pop_own_flags` reads them."""
 
 
-def resource_options(command: F) -> F:
-    """Add the options that all kinds of work share. `pop_resource_options` reads them."""
-    for option in reversed((environment_options, *_DIRECTORY_OPTIONS, *_ACCESS_OPTIONS)):
-        command = option(command)
-    return command
+def work_options(kind: Kind) -> Callable[[F], F]:
+    """Return a decorator that adds the flags of a kind of work, except limits, for `pop_work_options`."""
+
+    def add(command: F) -> F:
+        for name in reversed([*accepted_by(kind)]):
+            if (flag := OPTIONS[name].flag) is not None and flag.help:
+                shape = OPTIONS[name].check.shape
+                multiple = shape in ("list", "pairs")
+                about = f"{flag.help} Repeatable." if multiple else flag.help
+                settings = (
+                    {"is_flag": True}
+                    if shape == "switch"
+                    else {"multiple": multiple, "metavar": flag.metavar}
+                )
+                command = click.option(flag.names, name, cls=None, help=about, **settings)(command)
+            for option in reversed(_OWN_FLAGS.get(name, ())):
+                command = option(command)
+        return command
+
+    return add
 
 
-def stateless_resource_options(command: F) -> F:
-    """Like `resource_options`, for work that can have no directories."""
-    for option in reversed((environment_options, *_ACCESS_OPTIONS)):
-        command = option(command)
-    return command
-
-
-def source_options(command: F, *, deadline: str = "") -> F:
-    """Add the options for jobs and functions that run Python source. `source_spec` reads their values."""
-    packages = click.option(
-        "--package", "packages", multiple=True, help="A package that may be imported. Repeatable."
-    )
-    typed = click.option("--typed", is_flag=True, help="Keep the types of inputs and results, such as dates.")
-    command = resource_options(limit_options(command, deadline=deadline))
-    return where_option(file_option(packages(typed(command))))
+def source_options(kind: Kind, *, deadline: str = "") -> Callable[[F], F]:
+    """Like `work_options`, with `--where` and the limits. `source_spec` reads their values."""
+    return lambda command: where_option(work_options(kind)(limit_options(command, deadline=deadline)))
 
 
 def read_input(name: str) -> bytes:
@@ -137,16 +133,45 @@ def read_file_options(paths: Sequence[str]) -> dict[str, bytes]:
     return files
 
 
-async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
-    """Build the spec for the resource and secret options, and upload the `--dir` directories.
+async def pop_work_options(client: ClusterClient, given: dict[str, Any], kind: Kind) -> dict[str, Any]:
+    """Move the values of `work_options` from `given` to keyword arguments. This uploads each `--dir`."""
+    spec: dict[str, object] = {}
+    for name in accepted_by(kind):
+        if name in _OWN_FLAGS:
+            spec |= await _pop_own_flags(client, given, name)
+        elif (flag := OPTIONS[name].flag) is not None and flag.help:
+            value, shape = given.pop(name), OPTIONS[name].check.shape
+            if shape == "pairs":
+                if not all("=" in text for text in value):
+                    raise click.UsageError(f"invalid {flag.names}: use {flag.metavar}")
+                value = dict(text.split("=", 1) for text in value)
+            if value or shape == "switch":
+                spec[name] = list(value) if shape == "list" else value
+    return spec
 
-    The options are removed from `given`.
-    """
+
+async def _pop_own_flags(client: ClusterClient, given: dict[str, Any], name: str) -> Mapping[str, object]:
+    match name:
+        case "files":
+            return {name: read_file_options(given.pop("files"))}
+        case "capabilities":
+            return await parse_capability_options(client, given.pop("capability"))
+        case "env":
+            return {name: pop_environment_options(given)}
+        case "dirs":
+            return {name: await _pop_directories(client, given)}
+        case "isolation":
+            return pop_isolation_options(given)
+        case _:
+            return {name: headers_by_host(headers, "NAME")} if (headers := given.pop("http_secret")) else {}
+
+
+async def _pop_directories(client: ClusterClient, given: dict[str, Any]) -> dict[str, object]:
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
     from wetware.work.core.records import READ_ONLY_SUFFIX
 
-    access, dirs = ClientAccess(client), dict[str, Any]()
+    access, dirs = ClientAccess(client), dict[str, object]()
     warn_of_hidden_mounts(*given.get("volumes", ()), *given.get("directories", ()))
     for volume in given.pop("volumes", ()):
         if volume.inside:
@@ -158,35 +183,19 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
                 "an uploaded directory is read-only, so :rw is not allowed: use --dir HOST[:GUEST]"
             )
         dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
-    spec = {
-        **await parse_capability_options(client, given.pop("capability")),
-        "env": pop_environment_options(given),
-        "dirs": dirs,
-        "network": given.pop("network"),
-        **pop_isolation_options(given),
-    }
-    if secrets := given.pop("secrets", ()):
-        if not all("=" in text for text in secrets):
-            raise click.UsageError("invalid --secret: use VARIABLE=NAME, such as MAIL_TOKEN=mail")
-        spec["secrets"] = dict(text.split("=", 1) for text in secrets)
-    if headers := given.pop("http_secret"):
-        spec["secret_headers"] = headers_by_host(headers, "NAME")
-    return spec
+    return dirs
 
 
-async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
+async def source_spec(client: ClusterClient, given: dict[str, Any], kind: Kind) -> dict[str, Any]:
     """Convert the options added by `source_options` to keyword arguments for a job or function.
 
     Options with empty values are omitted.
 
     `given` must not contain any other options.
     """
-    spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
     found = {
-        **spec,
-        "typed": given.pop("typed"),
         "where": given.pop("where", ()),
-        **await pop_resource_options(client, given),
+        **await pop_work_options(client, given, kind),
         "limits": limit_arguments_from_options(given),
     }
     return {name: value for name, value in found.items() if value}

@@ -30,7 +30,8 @@ from wetware.cli.results import AbbreviatedCell, Block, Result, SilentResult, Ta
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work.listing import list_work
-from wetware.cli.work.options import no_fetch_option, pop_resource_options, resource_options, secret_option
+from wetware.cli.work.options import no_fetch_option, pop_work_options, work_options
+from wetware.spawn.options import Kind
 from wetware.work.core.health import HEALTH_OPTIONS, READINESS_OPTIONS
 
 if TYPE_CHECKING:
@@ -111,8 +112,7 @@ def _complete_name_or_file(
 _name_option = click.option("--name", hidden=True, allow_from_autoenv=False)
 _PROGRAM_OPTIONS = (
     where_option,
-    resource_options,
-    secret_option,
+    work_options(Kind.SERVICE),
     click.option(
         "--max-surge",
         type=click.IntRange(0, 1),
@@ -253,7 +253,7 @@ async def build_service_spec(client: ClusterClient, file: str, given: dict[str, 
         "max_surge": given.pop("max_surge"),
         **{name: given.pop(name) for name in (*HEALTH_OPTIONS, *READINESS_OPTIONS, "drain")},
         "args": list(given.pop("arguments")),
-        **await pop_resource_options(client, given),
+        **await pop_work_options(client, given, Kind.SERVICE),
     }
     spec.setdefault("isolation", "shared")  # or a deployed service would count as changed
     if granted := given.pop("granted"):

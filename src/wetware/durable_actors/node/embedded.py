@@ -7,33 +7,31 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import math
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol, Unpack, cast
+from typing import TYPE_CHECKING, Protocol
 
-from wetware.base.keyword_arguments import to_seconds
 from wetware.durable_actors.core.records import ClassKeys
 from wetware.durable_actors.granted import ActorGrant
 from wetware.durable_actors.node.turn_process import Launched
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.schema.actors_capnp import Turns
+from wetware.spawn.options import Kind, Options, Role, accepted_by, changed
 from wetware.work.core.replicas import ReadyReplica
 from wetware.work.grant_spec import describe_actor
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS
+from wetware.work.stored_spec import call_seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable
 
     from wetware.durable_actors.deployment import Deployment
     from wetware.durable_actors.node.hosts import Hosts, RunningClass
     from wetware.durable_actors.node.turn_process import TurnCalls
     from wetware.host.process import Process
-    from wetware.host.spawn_plan import NodeSpawnSpec
+    from wetware.sandbox.spawner import Purpose
     from wetware.wasm.runtime.program import Program
 
 __all__ = ["EmbeddedDeployer", "LocalNode"]
-
-_CLUSTER_OPTIONS: Final = ("network", "secrets", "secret_headers")
 
 
 class LocalNode(Protocol):
@@ -41,7 +39,7 @@ class LocalNode(Protocol):
 
     async def load(self, source: bytes) -> Program: ...
 
-    async def spawn(self, program: Program, **spec: Unpack[NodeSpawnSpec]) -> Process: ...
+    async def spawn_with(self, program: Program, options: Options, purpose: Purpose) -> Process: ...
 
 
 class EmbeddedDeployer:
@@ -57,17 +55,14 @@ class EmbeddedDeployer:
 
     async def deploy(self, deployment: Deployment, create: Callable[[], Awaitable[object]]) -> None:
         """See `Deployer`."""
-        spec = dict(deployment.spec)
-        capabilities = dict(cast("Mapping[str, object]", spec.pop("capabilities", None) or {}))
-        _check_needs_no_cluster(deployment, capabilities)
-        timeout = spec.pop("call_timeout", DEFAULT_CALL_TIMEOUT_SECONDS)
-        seconds = math.inf if timeout is None else to_seconds("call_timeout", timeout)
+        _check_needs_no_cluster(deployment)
+        options, name = deployment.options, deployment.name
+        capabilities = options.capabilities or {}
+        seconds = call_seconds(options) if "call_timeout" in options.given else DEFAULT_CALL_TIMEOUT_SECONDS
         stored = {variable: describe_actor(variable, held) for variable, held in capabilities.items()}
         grants = {variable: ActorGrant.read(each) for variable, each in stored.items() if each is not None}
-        options = {name: spec[name] for name in spec.keys() - _CLUSTER_OPTIONS}
-        options["name"] = deployment.name
-        options["capabilities"] = {name: capabilities[name] for name in capabilities.keys() - grants.keys()}
-        name = deployment.name
+        objects = {variable: capabilities[variable] for variable in capabilities.keys() - grants.keys()}
+        options = changed(options, name=name, capabilities=objects)
         async with self._changing:
             await create()
             if name in self._current and self._current[name][0] == deployment:
@@ -88,13 +83,13 @@ class EmbeddedDeployer:
         if old is not None:
             await self._retire(old[1])
 
-    async def _launch(self, program: Program, options: Mapping[str, object], calls: TurnCalls) -> Launched:
-        held = {**cast("Mapping[str, object]", options["capabilities"]), **calls.capabilities()}
-        process = await self._node.spawn(program, **cast("NodeSpawnSpec", {**options, "capabilities": held}))
+    async def _launch(self, program: Program, options: Options, calls: TurnCalls) -> Launched:
+        held = {**(options.capabilities or {}), **calls.capabilities()}
+        process = await self._node.spawn_with(program, changed(options, capabilities=held), "process")
         try:
             return Launched(await process.capability(Turns), process.kill, process.monitor)
         except BrokenError:
-            problem = f"the class {options['name']} has ended while it started ({await process.monitor()})"
+            problem = f"the class {options.name} has ended while it started ({await process.monitor()})"
             raise RemoteError(f"{problem}: its output on stderr has the cause") from None
         except BaseException:
             process.kill()
@@ -134,8 +129,9 @@ class EmbeddedDeployer:
             await self._close(next(iter(self._running)))
 
 
-def _check_needs_no_cluster(deployment: Deployment, capabilities: Mapping[str, object]) -> None:
-    used = [name for name in _CLUSTER_OPTIONS if deployment.spec.get(name)]
+def _check_needs_no_cluster(deployment: Deployment) -> None:
+    capabilities = deployment.options.capabilities or {}
+    used = [name for name in deployment.options.having(Role.GRANT) if name not in accepted_by(Kind.SPAWN)]
     used += ["where"] if deployment.where else []
     used += [f"the name {held!r}" for held in capabilities.values() if isinstance(held, str)]
     if used:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from wetware.durable_actors.core.records import ClassKeys, checked_class_name
 from wetware.durable_actors.deployment import ClassSettings
@@ -16,13 +16,14 @@ from wetware.durable_actors.granted import ActorGrant
 from wetware.durable_actors.node.turn_process import Launched
 from wetware.errors import WetwareError
 from wetware.schema.actors_capnp import Turns
+from wetware.spawn.options import Kind, Options, changed
 from wetware.work.core.records import is_actor_grant
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS
 from wetware.work.node.names import resolve_spec
-from wetware.work.services import ServiceSpec
+from wetware.work.stored_spec import read_stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
+    from collections.abc import Callable, Collection, Sequence
 
     from wetware.durable_actors.node.hosts import Hosts, RunningClass
     from wetware.durable_actors.node.turn_process import TurnCalls
@@ -52,30 +53,36 @@ class ServiceReplicas:
 
     def run_turns(self, replica: StartedReplica) -> RunningClass:
         """See `ActorHosts`."""
-        spec = replica.version.spec
-        stored: Mapping[str, Mapping[str, object]] = spec.get("grants") or {}
+        options = read_stored_spec(replica.version.spec, Kind.SERVICE)
+        stored, timeout = options.grants or {}, cast("float | None", options.call_timeout)
         actors = {
             variable: ActorGrant.read(each) for variable, each in stored.items() if is_actor_grant(each)
         }
-        others = {
-            **spec,
-            "grants": {variable: stored[variable] for variable in stored.keys() - actors.keys()},
-        }
+        others = changed(
+            options, grants={variable: stored[variable] for variable in stored.keys() - actors.keys()}
+        )
         return self._hosts.run_class(
             ClassKeys(replica.place.account, checked_class_name(replica.place.name)),
             replica.fence,
             ClassSettings.read(replica.version.actor),
             actors,
-            spec.get("patience", DEFAULT_CALL_TIMEOUT_SECONDS),
+            DEFAULT_CALL_TIMEOUT_SECONDS if timeout is None else timeout,
             partial(_launch, replica, others),
         )
 
 
-async def _launch(replica: StartedReplica, stored: Mapping[str, object], calls: TurnCalls) -> Launched:
-    account = replica.place.account
-    spec = await resolve_spec(replica.session, stored, ServiceSpec, calls.next_key, job_account=account)
-    spec["capabilities"] = {**spec.get("capabilities", {}), **calls.capabilities()}
-    process = await replica.session.spawn_child(replica.process, replica.program, replica.version.name, spec)
+async def _launch(replica: StartedReplica, stored: Options, calls: TurnCalls) -> Launched:
+    options = await resolve_spec(replica.session, stored, calls.next_key, job_account=replica.place.account)
+    options = changed(
+        options,
+        name=replica.version.name,
+        capabilities={**(options.capabilities or {}), **calls.capabilities()},
+        parent=replica.process,
+        serve=None,  # an account can write it into the record
+        stdout="inherit",
+        stderr="inherit",
+    )
+    process = await replica.session.spawn_with(replica.program, options, "process")
 
     def kill() -> None:
         with contextlib.suppress(WetwareError):

@@ -7,7 +7,7 @@ import math
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
-from typing import TYPE_CHECKING, Final, NamedTuple, Unpack, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from wetware.base.hash_seed import SEED_WARNING, asks_for_hash_seed
 from wetware.base.keyword_arguments import to_seconds
@@ -19,11 +19,11 @@ from wetware.pool.core.placement import Condition
 from wetware.sandbox.core.losses import Loss, LossKind
 from wetware.sandbox.session import launcher as session_launcher
 from wetware.services.outbound.grants import HTTP_GRANT
+from wetware.spawn.options import Options, Role, changed, with_role
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.python.resumed import ResumedProgram
 from wetware.work.core.waiting import RefusedError
-from wetware.work.job_types import JobSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.names import resolve_spec
 from wetware.work.node.volume_bindings import VolumeBindings, unbound_warning, writable_volumes
@@ -36,41 +36,18 @@ if TYPE_CHECKING:
     from wetware.kept.node.ledger import Record
     from wetware.process.description import WorkUnit
     from wetware.process.handle import ProcessHandle
-    from wetware.sandbox.interpreter_spec import InterpreterSpec
     from wetware.sandbox.snapshots.session_store import LoadedSession, SessionStore
-    from wetware.sandbox.spawner import Runnable, StartSpec
+    from wetware.sandbox.spawner import Purpose, Runnable
     from wetware.schema.kept_capnp import Sandboxes_OfferResults_Fields
     from wetware.services.volumes import DirectoriesInUse
     from wetware.work.node.admission import AdmissionControl
     from wetware.work.node.names import Accounts, AccountSession
 
-    Templates = Callable[[str, str], Awaitable[Mapping[str, object]]]
+    Templates = Callable[[str, str], Awaitable[Options]]
 
 __all__ = ["Launcher", "Terms"]
 
 DEFAULT_IDLE_SECONDS: Final = 30.0
-_OPERATOR_ARGUMENTS: Final = ("step_limits", "installable")
-"""What a template may have beyond the arguments of a job, because only an operator can write it."""
-_OWN_ARGUMENTS: Final = frozenset(
-    {*_OPERATOR_ARGUMENTS, "idle", "max_lifetime", "has_deadline", "where", "public_ports"}
-)
-_OFFLINE_ARGUMENTS: Final = frozenset(
-    {
-        "packages",
-        "imports",
-        "env",
-        "limits",
-        "isolation",
-        "dirs",
-        "secrets",
-        "step_limits",
-        "idle",
-        "max_lifetime",
-        "has_deadline",
-        "where",
-    }
-)
-"""What a sandbox without internet gets. An object could lead to a host, and the installer uses an index."""
 
 
 class _Spawner(AccountSpawner):
@@ -84,10 +61,10 @@ class _Spawner(AccountSpawner):
         super().__init__(session, store, account)
         self._executor, self._leashed = executor, leashed
 
-    async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
-        spawn = self._session.spawn_sandbox if self._leashed else self._session.spawn
-        spec["env"] = self.env
-        self._handle = handle = await spawn(program, **spec)  # releasing it could kill the process
+    async def spawn_with(self, program: Runnable, options: Options, purpose: Purpose) -> ProcessHandle:
+        options, purpose = changed(options, env=self.env), purpose if self._leashed else "process"
+        # Releasing the handle could kill the process.
+        self._handle = handle = await self._session.spawn_with(program, options, purpose)
         if (process := self._executor.find(handle.pid)) is None:
             raise BrokenError(f"the sandbox could not start: it {await handle.monitor()}")
         self.process = process
@@ -148,20 +125,20 @@ class Launcher:
 
     async def offer(self, account: str, template: str, *, internet: bool) -> Sandboxes_OfferResults_Fields:
         """See `Sandboxes.offer`. Raises `WetwareError` unless the account may use the template."""
-        stored = await self._stored_arguments(account, template, internet=internet)
+        stored = await self._options_of(account, template, internet=internet)
         return {
-            "where": cast("list[str]", stored.get("where", [])),
-            "stays": not stored.get("where") and (has_volume(stored) or bool(stored.get("capabilities"))),
+            "where": list(stored.where),
+            "stays": not stored.where and (has_volume(stored) or bool(stored.capabilities)),
             "refusal": self._refusal(account, stored),
             "software": [
-                *cast("list[str]", stored.get("packages", [])),
+                *map(str, stored.packages),
                 *["bash"] * bool(shell_commands()),
                 *self._host_digests(account, stored),
             ],
-            "memory": Limits.of(cast("Mapping[str, object] | None", stored.get("limits"))).memory,
+            "memory": Limits.of(stored.limits).memory,
         }
 
-    def _host_digests(self, account: str, stored: Mapping[str, object]) -> list[str]:
+    def _host_digests(self, account: str, stored: Options) -> list[str]:
         """Return a hash for each host that a template gets here. It covers the leash on its grant."""
         grant = self.accounts.grant_of(account)
         return [
@@ -170,28 +147,26 @@ class Launcher:
                 json.dumps([name, host, grant.leashes.get(name)], sort_keys=True, default=str).encode()
             ).hexdigest()[:16]
             for name, hosts in self._hosts.items()
-            if name in grant
-            and (stored.get("network") or (name == HTTP_GRANT and stored.get("secret_headers")))
+            if name in grant and (stored.network or (name == HTTP_GRANT and stored.secret_headers))
             for host in hosts
         ]
 
-    async def _stored_arguments(self, account: str, template: str, *, internet: bool) -> dict[str, object]:
+    async def _options_of(self, account: str, template: str, *, internet: bool) -> Options:
         found = await self._templates(account, template)
-        return {name: found[name] for name in found if internet or name in _OFFLINE_ARGUMENTS}
+        # An object could lead to a host too, and the installer uses an index.
+        return found if internet else found.without(with_role(Role.GRANT, unless=Role.OFFLINE))
 
-    def _refusal(self, account: str, stored: Mapping[str, object]) -> str:
+    def _refusal(self, account: str, stored: Options) -> str:
         try:
             self._check_accepts(account, stored)
         except WetwareError as error:
             return str(error)
         return ""
 
-    def _check_accepts(self, account: str, stored: Mapping[str, object]) -> None:
-        self._check_node(cast("list[str]", stored.get("where", [])))
+    def _check_accepts(self, account: str, stored: Options) -> None:
+        self._check_node(stored.where)
         try:
-            self._admission.check_grants(
-                account, {key: stored[key] for key in stored.keys() - _OWN_ARGUMENTS}
-            )
+            self._admission.check_grants(account, stored)
         except RefusedError as error:
             raise error.with_code(UNSUITABLE_NODE) from None
 
@@ -199,12 +174,12 @@ class Launcher:
         """Return whether a new sandbox or fork gets public ports. Others could guess the id from a `key`."""
         if key or not (record.public and record.internet):
             return False
-        return bool((await self._templates(account, record.template_name)).get("public_ports"))
+        return (await self._templates(account, record.template_name)).public_ports
 
     async def bind(self, account: str, record: Record) -> Record:
         """Return the record with which a sandbox can start here. Raises like `VolumeBindings.bind`."""
-        stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
-        bound = await self._bind(record, writable_volumes(stored), cast("list[str]", stored.get("where", [])))
+        stored = await self._options_of(account, record.template_name, internet=record.internet)
+        bound = await self._bind(record, writable_volumes(stored.dirs), stored.where)
         # A node that is about to refuse the sandbox must not tie it to its own directory.
         return record if bound == record or self._refusal(account, stored) else bound
 
@@ -224,30 +199,21 @@ class Launcher:
         self, account: str, record: Record, origin: session_launcher.Origin, work: WorkUnit | None = None
     ) -> tuple[session_launcher.Launched, Terms]:
         """Start a process, as the template and the policy allow it now. Raises `WetwareError`."""
-        stored = await self._stored_arguments(account, record.template_name, internet=record.internet)
+        stored = await self._options_of(account, record.template_name, internet=record.internet)
         self._check_accepts(account, stored)
-        stored.pop("where", None)
-        stored.pop("public_ports", None)
-        idle = to_seconds("idle", stored.pop("idle", DEFAULT_IDLE_SECONDS))
-        max_lifetime = cast("float", stored.pop("max_lifetime", math.inf))
-        has_deadline = bool(stored.pop("has_deadline", False))
-        own: dict[str, object] = {name: stored.pop(name) for name in _OPERATOR_ARGUMENTS if name in stored}
+        idle = DEFAULT_IDLE_SECONDS if stored.idle is None else to_seconds("idle", stored.idle)
         session = self._admission.recent_session(account)
-        spec = await resolve_spec(session, stored, JobSpec)
-        spec.update(own)
-        if spec.get("isolation") == "account":  # or it could follow a run that is not of its template
-            spec["isolation"] = "process"
-        spec["step_limits"] = Limits.of(spec.get("step_limits"))  # None would not bound threads between steps
+        options = await resolve_spec(session, stored)
+        if options.isolation == "account":  # or it could follow a run that is not of its template
+            options = changed(options, isolation="process")
         spawner = _Spawner(session, self._sessions, account, self._executor, leashed=self.is_leashed(account))
-        secrets = cast("Mapping[str, str]", stored.get("secrets") or {})
+        secrets = stored.secrets or {}
         overrides = {name: value for name, value in record.overrides.items() if name not in secrets}
-        spawner.env = {**record.env, **spec.pop("env", {}), **overrides}
-        launcher = session_launcher.Launcher(
-            spawner,
-            cast("InterpreterSpec", spec),
-            account=account,
-            listed=self.accounts.grant_of(account).packages,
-        )
+        spawner.env = {**record.env, **(options.env or {}), **overrides}
+        # Without step limits, nothing would bound threads between steps.
+        options = changed(options, env=None, step_limits=Limits.of(options.step_limits))
+        listed = self.accounts.grant_of(account).packages
+        launcher = session_launcher.Launcher(spawner, options, account=account, listed=listed)
         launcher.find_local = lambda: spawner.process
         launcher.env = spawner.env
         launcher.secret_names = secrets.keys()
@@ -260,7 +226,7 @@ class Launcher:
         }
         start = None if origin.start is None else await spawner.find(origin.start)
         if start is not None:
-            await check_fits(cast("LoadedSession", start), Limits.of(spec.get("limits")))
+            await check_fits(cast("LoadedSession", start), Limits.of(options.limits))
         running, _ = await launcher.launch(origin._replace(start=start))
         spawner.process.work = work
         running.steps.streams.exit.add_done_callback(partial(_free_start, spawner.process))
@@ -269,7 +235,7 @@ class Launcher:
             problems.insert(0, f"The template's secrets take precedence over these variables: {ignored}.")
         return (running, start), Terms(
             idle=idle if record.idle is None else min(idle, record.idle),
-            steps=Steps(running.steps.meter.limits, spawner.process, caps_commands=has_deadline),
+            steps=Steps(running.steps.meter.limits, spawner.process, caps_commands=stored.has_deadline),
             warnings=[Loss(LossKind.ENVIRONMENT, detail=each) for each in problems],
-            max_lifetime=max_lifetime,
+            max_lifetime=cast("float", stored.max_lifetime or math.inf),
         )

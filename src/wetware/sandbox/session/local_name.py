@@ -14,9 +14,8 @@ from typing import TYPE_CHECKING, cast
 
 from wetware.sandbox.core.lifecycle import Save, Saving
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
-from wetware.sandbox.interpreter_spec import expiry_time
 from wetware.sandbox.session.launcher import Origin
-from wetware.sandbox.session.place import Place, Then
+from wetware.sandbox.session.place import Place, Then, expiry_time
 from wetware.sandbox.snapshots.session_index import NoSessionError, SessionLock
 
 if TYPE_CHECKING:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import math
+import time
 from contextlib import AbstractAsyncContextManager, nullcontext
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Protocol
 
+from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import ClosedError
 from wetware.sandbox.core.lifecycle import Activity, Save, Saving
 from wetware.sandbox.session.launcher import Origin
@@ -19,7 +22,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.session.running_interpreter import RunningInterpreter
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession
 
-__all__ = ["MemoryPlace", "Place", "Then"]
+__all__ = ["MemoryPlace", "Place", "Then", "expiry_time"]
 
 
 class Then(Enum):
@@ -128,3 +131,8 @@ class MemoryPlace(Place):
     async def release(self, then: Then) -> None:
         if then in (Then.RESET, Then.CLOSE):
             self._origin = Origin()
+
+
+def expiry_time(after: float | str | None) -> float:
+    """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
+    return 0.0 if after is None else time.time() + to_seconds("expires", after, maximum=math.inf)

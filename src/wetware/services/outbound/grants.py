@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeVar
 
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import Options, capability_of
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client
@@ -37,8 +37,8 @@ __all__ = [
     "NETWORK_GRANT_NAMES",
     "TCP_GRANT",
     "AccountNetwork",
+    "granted_capabilities",
     "guest_network_for",
-    "with_network_capabilities",
 ]
 
 K = TypeVar("K")
@@ -49,28 +49,24 @@ NETWORK_GRANT_NAMES: Final = frozenset({HTTP_GRANT, TCP_GRANT})
 """The names of the network capabilities in a session, and in a policy's grants."""
 
 
-def with_network_capabilities(
-    capabilities: Mapping[str, object] | None,
-    http: HttpGrant,
-    tcp: TcpGrant,
-) -> dict[str, Client | Server]:
-    """Return a dict of a new process's capabilities: `capabilities`, plus `http` and `tcp` if given.
+def granted_capabilities(options: Options) -> dict[str, Client | Server]:
+    """Return the named capabilities of a new process: `capabilities`, and those that other options grant.
 
     Raises `LocalError` for an object that cannot be passed as a capability.
     """
     held: dict[str, Client | Server] = {}
-    if capabilities:
+    if options.capabilities:
         from wetware.spawn.calls.host_objects import as_capability
 
-        held = {name: as_capability(given) for name, given in capabilities.items()}
-    if http is not None:
+        held = {name: as_capability(given) for name, given in options.capabilities.items()}
+    if options.http is not None:
         from wetware.services.http.capability import Http
 
-        held[HTTP_GRANT] = _as_network_capability(http, Http)
-    if tcp is not None:
+        held[HTTP_GRANT] = _as_network_capability(options.http, Http)
+    if options.tcp is not None:
         from wetware.services.tcp.capability import Tcp
 
-        held[TCP_GRANT] = _as_network_capability(tcp, Tcp)
+        held[TCP_GRANT] = _as_network_capability(options.tcp, Tcp)
     return held
 
 
@@ -129,7 +125,7 @@ class AccountNetwork(Generic[K]):
         **others: CopyableCapability,
     ) -> None:
         self._memory = memory
-        self._granted: dict[str, Any] = {**with_network_capabilities(None, http, tcp), **others}
+        self._granted: dict[str, Any] = {**granted_capabilities(Options(http=http, tcp=tcp)), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
         self._quotas: weakref.WeakValueDictionary[K, HolderQuota] = weakref.WeakValueDictionary()
 

@@ -27,7 +27,7 @@ from wetware.base.values.plain_data import restore_key
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.hooks import Hook
 from wetware.errors import LocalError
-from wetware.spawn.spec import capability_of
+from wetware.spawn.options import capability_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

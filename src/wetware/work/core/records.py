@@ -44,6 +44,7 @@ from wetware.base.versions import (
     with_version,
 )
 from wetware.errors import LocalError
+from wetware.spawn.options import OPTIONS
 from wetware.work.core import old_records
 
 if TYPE_CHECKING:
@@ -132,7 +133,8 @@ class Record:
         """Return the plain data that `content` encodes."""
         defaults = _field_defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
         changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
-        return with_version({"form": RECORD_FORMAT, **changed}, self.needs)
+        needs = _needed_by(changed["spec"], self.needs) if "spec" in changed else self.needs
+        return with_version({"form": RECORD_FORMAT, **changed}, needs)
 
     @classmethod
     def read(cls, content: bytes) -> Self:
@@ -162,6 +164,14 @@ class Record:
             if type(value) is int and float in allowed[name] and abs(value) > sys.float_info.max:
                 found[name] = math.inf if value > 0 else -math.inf  # or arithmetic with it would raise
         return cls(**found)
+
+
+def _needed_by(spec: Mapping[str, object], needs: Version | None) -> Version | None:
+    """Return the latest of `needs` and the versions that have added these stored options."""
+    for name, row in OPTIONS.items():
+        if row.stored.since and (row.stored.key or name) in spec:
+            needs = max(Version(*row.stored.since), needs or PREVIOUS_VERSION)
+    return needs
 
 
 def is_actor_grant(grant: object) -> bool:

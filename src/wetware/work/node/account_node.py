@@ -25,8 +25,9 @@ if TYPE_CHECKING:
     from wetware.sandbox.run import RunSpec
     from wetware.sandbox.snapshots.saved import CurrentFiles, SavedSession, SessionLimits
     from wetware.sandbox.snapshots.session_store import SessionStore
-    from wetware.sandbox.spawner import Runnable, StartSpec
+    from wetware.sandbox.spawner import Purpose, Runnable
     from wetware.schema.core_capnp import State
+    from wetware.spawn.options import Options
     from wetware.wasm.limits import Limits
     from wetware.work.node.names import AccountSession
 
@@ -106,8 +107,8 @@ class AccountSpawner(Spawner):
         """See `Sessions`."""
         return await self._store.keep_files(self.process, start, limits)
 
-    async def spawn(self, program: Runnable, **spec: Unpack[StartSpec]) -> ProcessHandle:
-        """Start a process, like `RemoteNode.spawn`."""
-        handle = await self._session.spawn(program, **spec)
+    async def spawn_with(self, program: Runnable, options: Options, _purpose: Purpose) -> ProcessHandle:
+        """See `Spawner`. The node itself reaches the process's files."""
+        handle = await self._session.spawn_with(program, options, "process")
         self.process = local(handle.capability).process
         return handle

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from wetware.base.limit_table import non_default, resolve
 from wetware.errors import LocalError, WetwareError
@@ -12,18 +12,19 @@ from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
 from wetware.serving.core.addresses import command_that_grants
 from wetware.serving.settings import Serve
-from wetware.spawn.spec import SERVE_GRANT
+from wetware.spawn.node_support import SERVE_GRANT
 from wetware.wasm.limits import Limits
 from wetware.work.core.records import READ_ONLY_SUFFIX
 from wetware.work.core.waiting import RefusedError
 from wetware.work.node.grants import capability_for_grant
 from wetware.work.node.secret_store import SECRETS_GRANT, describe_missing
-from wetware.work.stored_spec import check_stored_values
+from wetware.work.stored_spec import stored_options
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from wetware.cluster.keys.identity import PeerId
+    from wetware.spawn.options import Options
     from wetware.work.node.names import Accounts, AccountSession
 
 __all__ = ["AdmissionControl", "limits_for_work"]
@@ -48,12 +49,12 @@ def _above_policy(name: str, wanted: float, maximum: float) -> RefusedError:
 class _RecentSession(NamedTuple):
     """A cached session that an account's jobs share.
 
-    `admitted` caches the arguments and the limits of each queue that passed the policy check.
+    `admitted` has the record's arguments, the options and the limits of each queue that the policy admits.
     """
 
     session: AccountSession
     policy_revision: int
-    admitted: dict[str, tuple[Mapping[str, Any], Limits]]
+    admitted: dict[str, tuple[Mapping[str, Any], Options, Limits]]
 
 
 class AdmissionControl:
@@ -97,49 +98,55 @@ class AdmissionControl:
             asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
         return recent
 
-    def check_queue(self, queue: str, spec: Mapping[str, Any]) -> Limits:
-        """Call `check_grants`, caching the result until `spec`, the policy or the session changes."""
+    def check_queue(self, queue: str, spec: Mapping[str, Any]) -> tuple[Options, Limits]:
+        """Call `check_record`, caching the result until `spec`, the policy or the session changes."""
         account = queue.split("/")[1]
         admitted = self._recent_session(account).admitted
         if queue not in admitted or admitted[queue][0] is not spec:
-            admitted[queue] = spec, self.check_grants(account, spec)
-        return admitted[queue][1]
+            admitted[queue] = spec, *self.check_record(account, spec)
+        return admitted[queue][1:]
 
-    def check_grants(self, account: str, spec: Mapping[str, Any]) -> Limits:
-        """Check that this node grants the account everything that the work's spawn arguments require.
+    def check_record(self, account: str, spec: Mapping[str, Any]) -> tuple[Options, Limits]:
+        """Call `check_grants` for the arguments of a record. Also return its `stored_options`."""
+        try:
+            options = stored_options(spec)
+        except WetwareError as error:
+            raise RefusedError(str(error)) from None
+        return options, self.check_grants(account, options)
+
+    def check_grants(self, account: str, options: Options) -> Limits:
+        """Check that this node grants the account everything that the work's options require.
 
         Return the limits for a run.
         """
         session = self.recent_session(account)
         try:
             grant = self._accounts.grant_of(account)
-            check_stored_values(spec)
-            if grant.packages is not None and spec.get("packages"):
+            if grant.packages is not None and options.packages:
                 from wetware.packages import index_wheels  # it loads the code that runs pip
 
-                index_wheels.check_requirements(spec["packages"])
-                index_wheels.check_allowed(spec["packages"], grant.packages)
+                index_wheels.check_requirements(packages := cast("list[str]", options.packages))
+                index_wheels.check_allowed(packages, grant.packages)
             session.executor  # noqa: B018 - raises if it is not granted
             check_kernel_provides(grant.isolation)
-            if spec.get("network"):
+            if options.network:
                 session.network  # noqa: B018 - as above
-            if spec.get("cap_store"):
+            if options.cap_store:
                 session.cap_store  # noqa: B018 - as above
-            for directory in (spec.get("dirs") or {}).values():
+            for directory in cast("Mapping[str, object]", options.dirs or {}).values():
                 if isinstance(directory, str):
                     session.volume(directory.removesuffix(READ_ONLY_SUFFIX))
-            for held in (spec.get("grants") or {}).values():
+            for held in (options.grants or {}).values():
                 capability_for_grant(session, held)
-            asked = Limits.of(spec.get("limits"))
+            asked = Limits.of(options.limits)
         except WetwareError as error:
             raise RefusedError(str(error)) from None
-        if (spec.get("secrets") or spec.get("secret_headers")) and SECRETS_GRANT not in grant:
+        if (options.secrets or options.secret_headers) and SECRETS_GRANT not in grant:
             raise RefusedError(
                 f"this node does not grant {SECRETS_GRANT!r} to this account: "
                 "add that grant to the node's policy"
             )
-        if serve := spec.get("serve"):
-            settings = Serve(**serve)
+        if isinstance(settings := options.serve, Serve):
             if SERVE_GRANT not in grant:
                 raise RefusedError(
                     f"this node does not grant {SERVE_GRANT!r} to this account: "
@@ -153,17 +160,24 @@ class AdmissionControl:
         return limits_for_work(asked, Limits.of(grant.limits.per_process))
 
     async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
-        """Return why this node would refuse work with these arguments, or "" if it would accept it."""
+        """Call `refusal_of` for the arguments of a record."""
         try:
-            self.check_grants(account, spec)
-            for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
+            return await self.refusal_of(account, stored_options(spec))
+        except LocalError as error:
+            return str(error)
+        except (AttributeError, LookupError, TypeError, ValueError) as error:  # the account wrote the spec
+            return f"invalid arguments: {error}"
+
+    async def refusal_of(self, account: str, options: Options) -> str:
+        """Return why this node would refuse work with these options, or "" if it would accept it."""
+        try:
+            self.check_grants(account, options)
+            for names in (options.secrets or {}, *(options.secret_headers or {}).values()):
                 for name in names.values():
                     if not await self._accounts.has_secret(account, name):
                         return describe_missing(account, name)
         except (RefusedError, LocalError) as error:
             return str(error)
-        except (AttributeError, LookupError, TypeError, ValueError) as error:  # the account wrote the spec
-            return f"invalid arguments: {error}"
         return ""
 
     def may_approve(self, account: str, person: str) -> bool:

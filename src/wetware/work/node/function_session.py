@@ -13,11 +13,11 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from wetware.process.reasons import ExitReason
-    from wetware.sandbox.interpreter_spec import InterpreterSpec
     from wetware.sandbox.result import Result
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.spawner import Spawner
     from wetware.services.blobs.core.blob_cid import BlobCid
+    from wetware.spawn.options import Options
 
 __all__ = ["PRACTICALLY_INFINITE_SECONDS", "SLEEP_MARKER", "Session"]
 
@@ -30,12 +30,12 @@ class Session:
     """The interpreter of one turn of a durable function. The function's runner saves and restarts it.
 
     Args:
-        node, spec: See `Interpreter`.
+        node, options: See `Interpreter`.
         start: The CID of the function's saved state; None for its first turn.
     """
 
-    def __init__(self, node: Spawner, spec: InterpreterSpec, start: str | None = None) -> None:
-        self._launcher = Launcher(node, spec)
+    def __init__(self, node: Spawner, options: Options, start: str | None = None) -> None:
+        self._launcher = Launcher(node, options)
         self._launcher.modes = {"keep_modules": True}  # its code must not change while it runs
         self._start = start
         # Snippet 1 defines the function, and tracebacks find its source by that number.
@@ -60,7 +60,7 @@ class Session:
         self._count += 1
         request = await request_of(source, values=values)
         request["name"] = f"<snippet {self._count}>"
-        if typed := self._launcher.spec.get("typed"):
+        if typed := self._launcher.options.typed:
             return typed_result(await self._running.run(typed_request(request), timeout), typed)
         return await self._running.run(request, timeout)
 

@@ -12,7 +12,7 @@ import logging
 import math
 import time
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base.backoff import exponential_delay
@@ -31,10 +31,10 @@ from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, 
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.kv.named_blobs import RELEASE_DELAY_SECONDS
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
-from wetware.sandbox.interpreter_spec import NEW_SESSION_ARGUMENTS
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import plain_field
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES
+from wetware.spawn.options import Kind, Options, Role, changed, with_role
 from wetware.wasm.limits import Limits
 from wetware.work.core.call_keys import interrupted_seconds
 from wetware.work.core.function_history import Origin
@@ -46,7 +46,6 @@ from wetware.work.core.functions import (
     PendingWaitsReport,
 )
 from wetware.work.core.waiting import RunsElsewhereError, StartError, classify_start_error
-from wetware.work.functions import FunctionSpec
 from wetware.work.node.account_node import AccountSpawner
 from wetware.work.node.attempts import (
     drop_last_attempt,
@@ -61,10 +60,12 @@ from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.repeatable_calls import function_claim
 from wetware.work.node.verified_answers import read_verified_answer
 from wetware.work.results import MAX_OUTPUT_BYTES
+from wetware.work.stored_spec import read_stored_spec
 from wetware.work.stored_values import for_function, for_program
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
+    from wetware.capnp.client import Client
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
     from wetware.services.tcp.guest_network import GuestNetwork
@@ -170,28 +171,32 @@ class FunctionTurn(TurnRecords):
             await asyncio.wait(self.journal.in_progress, timeout=REPORT_INTERVAL_SECONDS / 4)
         await self._hand_over()
 
-    async def _resolve_session_and_spec(self) -> tuple[AccountSession, Any]:
-        """Return the account's session and the arguments of the function's interpreter."""
+    @cached_property
+    def _options(self) -> Options:
+        return read_stored_spec(self._definition.spec, Kind.FUNCTION)
+
+    async def _resolve_session_and_spec(self) -> tuple[AccountSession, Options]:
+        """Return the account's session and the options of the function's interpreter."""
         place, runner = self._place, self._runner
         self._claimer.check_placement(self._definition.where)
         if self._must_end():  # its claim may have skipped this check
             await bind_function(runner.bindings, self._claimer, place, self._task)
         node = runner.session(place.account)
-        left_out = NEW_SESSION_ARGUMENTS if self._state.cid else ()
-        given = {name: what for name, what in self._definition.spec.items() if name not in left_out}
+        given = self._options.without(with_role(Role.AT_CREATION) if self._state.cid else ())
         if self._claimer.admission is not None:
             # Only the memory: the deadline of a run does not apply to a function.
             memory = self._claimer.admission.check_grants(place.account, given).memory
-            if memory < (asked := Limits.of(given.get("limits"))).memory:
-                given["limits"] = replace(asked, memory=memory)
+            if memory < (asked := Limits.of(given.limits)).memory:
+                given = changed(given, limits=replace(asked, memory=memory))
         claim = function_claim(place, self._fence, self._task)
         spec = await resolve_spec(
-            node, given, FunctionSpec, self._keys.next_key, repeats=True, journal=self.journal, claim=claim
+            node, given, self._keys.next_key, repeats=True, journal=self.journal, claim=claim
         )
-        if given.get("network") and self._cancellation.is_repeated_turn:
-            held = spec["capabilities"]
+        if given.network and self._cancellation.is_repeated_turn:
+            held = dict(spec.capabilities or {})
             for name in held.keys() & NETWORK_GRANT_NAMES:
-                held[name] = self._cancellation.network_gate.wrap(held[name])
+                held[name] = self._cancellation.network_gate.wrap(cast("Client", held[name]))
+            spec = changed(spec, capabilities=held)
         return node, spec
 
     async def _create_interpreter(self) -> Session:
@@ -303,7 +308,7 @@ class FunctionTurn(TurnRecords):
             return
         if not cancellation.must_catch_up(has_run=has_run):
             return
-        if self._definition.spec.get("network"):
+        if self._options.network:
             # Before the requests are held: a resumed process first opens its idle connections again.
             await python.prepare(CATCH_UP_SNIPPET)
             network = cast("GuestNetwork", self._spawner.process.fiber.network)
@@ -337,15 +342,13 @@ class FunctionTurn(TurnRecords):
 
     async def _start_function(self, python: Session) -> Result:
         await self._catch_up_if_cancelled(python, has_run=False)
-        given = self._definition
-        variables = {
-            name for kind in ("values", "capabilities", "grants") for name in given.spec.get(kind) or ()
-        }
+        given, options = self._definition, self._options
+        variables = {*(options.values or ()), *(options.capabilities or ()), *(options.grants or ())}
         if names := [name for name in BUILT_IN_NAMES if name in given.source and name not in variables]:
             await python.import_built_ins(names)
         name = self._task.answer_address_prefix(self._place.key)
         source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
-        arguments = for_function(given.arguments, given.spec)
+        arguments = for_function(given.arguments, typed=bool(options.typed))
         return await self._run_snippet(python, source, {"__arguments": arguments})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
@@ -382,7 +385,7 @@ class FunctionTurn(TurnRecords):
             )
             if item is not None:
                 answer = await in_steps(decoding(item.value), len(item.value), None, self._place.account)
-                answers[number] = for_program(answer, self._definition.spec)
+                answers[number] = for_program(answer, typed=bool(self._options.typed))
                 times[number] = await self._note_answer(task, number, opened(answer).plain)
         return await self._run_snippet(python, RESUME_SNIPPET, {"__answers": answers})
 

@@ -39,7 +39,7 @@ async def bind_function(
 
     names: list[str] = []
     with ignoring_damage():  # its turn reports that
-        names = writable_volumes(FunctionDefinition.read(await read(DEFINITION_PREFIX)).spec)
+        names = writable_volumes(FunctionDefinition.read(await read(DEFINITION_PREFIX)).spec.get("dirs"))
     if bindings is None or not names:
         return {}
     history = History.of(await read(HISTORY_PREFIX), started=task.started)

@@ -14,7 +14,7 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, cast
 
 from wetware.base.guest_protocol.job_protocol import JOB_INFO_VARIABLE
 from wetware.base.guest_protocol.snippet_request import JOB_VARIABLE
@@ -31,6 +31,7 @@ from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.lineage import starting_child
+from wetware.spawn.options import Kind, Options, changed
 from wetware.work.core.call_keys import CallKeys
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX
 from wetware.work.core.job_logs import LOG_REQUEST_PREFIX
@@ -57,7 +58,6 @@ from wetware.work.core.retries import request_line, requested_delay, retry_delay
 from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, WaitingError, classify_start_error
 from wetware.work.job_files import decode_job_files
-from wetware.work.job_types import JobSpec
 from wetware.work.node.attempts import (
     current_attempt_node,
     describe_run_failure,
@@ -76,6 +76,7 @@ from wetware.work.node.repeatable_calls import job_claim
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import PackedResult, pack, pack_result
+from wetware.work.stored_spec import read_stored_spec
 from wetware.work.stored_values import for_program
 from wetware.work.trace_links import task_span
 
@@ -84,7 +85,6 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
-    from wetware.wasm.limits import Limits
     from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.claimer import Claimer
     from wetware.work.node.names import AccountSession
@@ -127,7 +127,7 @@ class JobRunner(TaskRunner[Job]):
         super().__init__(claimer, room or 2 * usable_cpus())
         self._session = session
         self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
-        self._last_limited: tuple[QueueConfig, Limits, QueueConfig] | None = None
+        self._last_read: tuple[QueueConfig, Options] | None = None
         """The last job's configuration, its admitted limits, and the two combined, for the next job."""
         self._last_program = "", "", b""
         """The queue, CID and content of the last program that was read from a blob."""
@@ -177,12 +177,12 @@ class JobRunner(TaskRunner[Job]):
         if (use := self._config_of_queue(queue)) is not None:
             self.claimer.check_placement(use.where)
             if self.claimer.admission is not None:
-                self.claimer.admission.check_queue(queue, use.spec)
-                if use.spec.get("capabilities"):
+                options, _ = self.claimer.admission.check_queue(queue, use.spec)
+                if options.capabilities:
                     target = RecordKey(queue, JOB_PREFIX)
                     # A node's first check only starts to load the names, and would cause a false warning.
                     with nullcontext() if self.schedule.has_task(target) else suppress(WaitingError):
-                        check_workers(self._session(target.account).session, use.spec)
+                        check_workers(self._session(target.account).session, options)
         self._slot_use.check_parents(queue)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
@@ -306,10 +306,10 @@ class JobRunner(TaskRunner[Job]):
             return
         try:
             with task_span(place, runs) as traced:
-                node, use, item = await self._load_run_inputs(place, task, use)
+                node, use, options, item = await self._load_run_inputs(place, task, use)
                 # A label, because the process's name is its `sys.argv[0]` and selects its preloaded image.
                 with starting_child(f"job in {place.name}", attempt.number - 1):
-                    result = await attempt.supervise(_run(node, use, item, attempt))
+                    result = await attempt.supervise(_run(node, use, options, item, attempt))
                 if traced is not None:
                     traced.ended(result.reason, ok=result.ok)
         except NodeLostError:  # this node is stopping, and another one takes over the job
@@ -372,18 +372,17 @@ class JobRunner(TaskRunner[Job]):
 
     async def _load_run_inputs(
         self, place: RecordKey, task: Job, use: QueueConfig
-    ) -> tuple[AccountSession, QueueConfig, Any]:
-        """Return what a job needs to run: the account's session, the configuration and the input value.
+    ) -> tuple[AccountSession, QueueConfig, Options, Any]:
+        """Return what a job needs to run: the account's session, the configuration, its options and its item.
 
-        The configuration is the queue's, with the job's limits and files applied.
+        The options are the queue's, with the policy's limits and the job's files applied.
         """
         self.claimer.check_placement(use.where)  # it may have changed since the claim
-        if self.claimer.admission is not None:
-            limits = self.claimer.admission.check_queue(place.queue, use.spec)
-            last = self._last_limited
-            if last is None or last[0] is not use or last[1] is not limits:
-                last = self._last_limited = use, limits, replace(use, spec={**use.spec, "limits": limits})
-            use = last[2]
+        admission = self.claimer.admission
+        limits = None if admission is None else admission.check_queue(place.queue, use.spec)[1]
+        if self._last_read is None or self._last_read[0] is not use:
+            self._last_read = use, read_stored_spec(use.spec, Kind.QUEUE)
+        options = self._last_read[1] if limits is None else changed(self._last_read[1], limits=limits)
         node, item = self._session(place.account), task.item
         if use.blob:
             # The queue is compared too, because another account may have no right to read this blob.
@@ -399,8 +398,8 @@ class JobRunner(TaskRunner[Job]):
                 await read_single_file_blob(task.files, blobs_of(node.session)), place.account
             )
             # The queue's files come first, so that the file tree refuses a data file in their place.
-            use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
-        return node, use, item
+            options = changed(options, files={**(options.files or {}), **cast("dict[str, bytes]", own)})
+        return node, use, options, item
 
     async def _check_can_start(self, place: RecordKey, task: Job) -> None:
         """Check that a job that this node has postponed could start now. The job is not run.
@@ -408,8 +407,8 @@ class JobRunner(TaskRunner[Job]):
         Raises the same errors as a real start.
         """
         if (use := self._config_of_queue(place.queue)) is not None:
-            node, use, _ = await self._load_run_inputs(place, task, use)
-            await _run_empty_program(node, use)
+            node, use, options, _ = await self._load_run_inputs(place, task, use)
+            await _run_empty_program(node, use, options)
 
     async def fail_after_last_attempt(self, choice: ClaimCandidate, task: Job) -> None:
         if isinstance(task, _DamagedJob):
@@ -515,40 +514,40 @@ def _job_input(task: Job) -> Any:
     return BlobCid.parse(task.large) if task.large else task.item
 
 
-async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
-    """Run an empty program with a queue's spawn arguments, to check that its jobs could start."""
-    spec = await resolve_spec(node, use.spec, JobSpec)
-    await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
+async def _run_empty_program(node: AccountSession, use: QueueConfig, options: Options) -> None:
+    """Run an empty program with a queue's options, to check that its jobs could start."""
+    options = await resolve_spec(node, options)
+    await (run(node, "None", options) if isinstance(use.source, str) else probe_capacity(node, options))
 
 
-async def _run(node: AccountSession, use: QueueConfig, item: Any, attempt: JobAttempt) -> Result:
+async def _run(
+    node: AccountSession, use: QueueConfig, options: Options, item: Any, attempt: JobAttempt
+) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
     next_key = CallKeys.of_job(place, attempt.instance).next_key
     claim = job_claim(place, attempt.version, attempt.instance)
-    spec = await resolve_spec(
-        node, use.spec, JobSpec, next_key, waits=attempt.waits, job_account=place.account, claim=claim
+    options = await resolve_spec(
+        node, options, next_key, waits=attempt.waits, job_account=place.account, claim=claim
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
-    spec["env"] = {**(spec.get("env") or {}), JOB_INFO_VARIABLE: json.dumps(info)}
+    env = {**(options.env or {}), JOB_INFO_VARIABLE: json.dumps(info)}
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
-        spec["env"][JOB_VARIABLE] = "1"
-    item = for_program(item, spec)
+        env[JOB_VARIABLE] = "1"
+    item = for_program(item, typed=bool(options.typed))
     if isinstance(use.source, str):
-        spec["values"] = {**(spec.get("values") or {}), ITEM_VARIABLE: item}
-        return await run_observed(node, mark_as_source(use.source), spec, attempt.on_start)
+        options = changed(options, env=env, values={**(options.values or {}), ITEM_VARIABLE: item})
+        return await run_observed(node, mark_as_source(use.source), options, attempt.on_start)
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):
         raise LocalError(
             "invalid job item: a program file receives the item as its command-line arguments, so use a "
             "string or a list of strings"
         )
-    name = f"job{use.suffix}"
+    name, options = f"job{use.suffix}", changed(options, env=env, args=arguments)
     if use.suffix != ".py":  # only Python source is recognised by its file name
-        return await run_observed(
-            node, use.source, {**spec, "name": name, "args": arguments}, attempt.on_start
-        )
+        return await run_observed(node, use.source, changed(options, name=name), attempt.on_start)
     with scratch_folder() as folder:
         program = Path(folder, name)
         await asyncio.to_thread(program.write_bytes, use.source)
-        return await run_observed(node, program, {**spec, "args": arguments}, attempt.on_start)
+        return await run_observed(node, program, options, attempt.on_start)

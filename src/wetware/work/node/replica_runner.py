@@ -19,7 +19,7 @@ import time
 from collections import defaultdict
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from wetware.cluster.net.addresses import advertised_addresses
 from wetware.errors import LocalError, NodeLostError, WetwareError
@@ -28,7 +28,7 @@ from wetware.pool.core.placement import Condition, is_eligible
 from wetware.process.reasons import NodeLost, Shutdown
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
-from wetware.serving.settings import Serve
+from wetware.spawn.options import Kind, Options, changed
 from wetware.spawn.tree_status import TreeStatus
 from wetware.work.core.health import HealthCheck, Readiness, drain_seconds
 from wetware.work.core.replicas import (
@@ -65,7 +65,7 @@ from wetware.work.node.run_record import RunRecord
 from wetware.work.node.running_replica import RunningReplica
 from wetware.work.node.task_runner import TaskRunner
 from wetware.work.placement import describe_needed_node
-from wetware.work.services import ServiceSpec
+from wetware.work.stored_spec import read_stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -203,7 +203,9 @@ class ReplicaRunner(TaskRunner[Replica]):
                 return refusal
             if not is_for_me:  # after the policy, whose refusal other nodes probably share
                 return "it needs a node that was started without --no-work"
-            await resolve_spec(self._session(queue.split("/")[1]), version.spec, ServiceSpec)
+            await resolve_spec(
+                self._session(queue.split("/")[1]), read_stored_spec(version.spec, Kind.SERVICE)
+            )
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
         return ""
@@ -386,17 +388,15 @@ class ReplicaRunner(TaskRunner[Replica]):
         self, place: RecordKey, task: Replica, run: int
     ) -> tuple[ReplicaProcess, RunningTurns | None]:
         """Start a replica's process, and a class's turns. Raises the errors of `RemoteNode.spawn`."""
-        node, version, program, spec = await self._load_spawn_inputs(place, task)
-        if serve := spec.pop("serve", None):
-            spec["serve"] = Serve(**serve)
+        node, version, program, options = await self._load_spawn_inputs(place, task)
         numbers = {
             "WW_SERVICE": place.name,
             "WW_COPY": str(replica_of(place.key_as_int)),
             "WW_FENCE": str(run),
         }
-        spec["env"] = {**(spec.get("env") or {}), **numbers}
-        process = await node.spawn(
-            program, name=version.name, detached=True, stdout="capture", stderr="capture", **spec
+        options = changed(options, name=version.name, env={**(options.env or {}), **numbers}, detached=True)
+        process = await node.spawn_with(
+            program, changed(options, stdout="capture", stderr="capture"), "process"
         )
         return process, await self._actors.run_turns(
             StartedReplica(place, run, version, node, program, process)
@@ -404,8 +404,8 @@ class ReplicaRunner(TaskRunner[Replica]):
 
     async def _load_spawn_inputs(
         self, place: RecordKey, task: Replica
-    ) -> tuple[AccountSession, Version, ProgramSource, dict[str, Any]]:
-        """Return the account's session, and the replica's version, program and spawn arguments."""
+    ) -> tuple[AccountSession, Version, ProgramSource, Options]:
+        """Return the account's session, and the replica's version, program and options."""
         node = self._session(place.account)
         version = self._services[place.queue].versions.get(task.version)
         if version is None:
@@ -416,15 +416,15 @@ class ReplicaRunner(TaskRunner[Replica]):
             if version.blob:
                 content = await read_single_file_blob(version.blob, blobs_of(node.session))
             program = self._programs[key] = ProgramSource(content)
-        return node, version, program, await resolve_spec(node, version.spec, ServiceSpec)
+        return node, version, program, await resolve_spec(node, read_stored_spec(version.spec, Kind.SERVICE))
 
     async def _check_can_start(self, place: RecordKey, task: Replica) -> None:
         """Check that a replica that this node has postponed could start now. The replica is not run.
 
         Raises the errors of a real start.
         """
-        node, _, _, spec = await self._load_spawn_inputs(place, task)
-        await probe_capacity(node, spec)
+        node, _, _, options = await self._load_spawn_inputs(place, task)
+        await probe_capacity(node, options)
 
     @staticmethod
     async def _wait_until_ready(process: ReplicaProcess) -> str:
