@@ -30,6 +30,7 @@ from wetware.durable_actors.node.turn_process import ClassRights, TurnCalls
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Event, Lease, Transaction
 from wetware.kv.server import RESERVED_PREFIX
+from wetware.work.core.replicas import ReadyReplica
 
 KEYS = ClassKeys("ada", "Cell")
 START_TIME = 1_800_000_000
@@ -271,8 +272,10 @@ class SimulatedNode:
     def clock(self):
         return START_TIME + self.world.loop.time() + self.clock_error
 
-    def add_replica(self, fence):
-        self.host.replicas[fence] = LocalReplica(SETTINGS, Methods(self))
+    def add_replica(self, slot, fence):
+        replica = ReadyReplica(slot, self.name, fence, self.lease)
+        self.host.replicas[replica.run] = LocalReplica(SETTINGS, Methods(self))
+        return replica
 
     def see(self, replicas):
         if self.host.routes.update(replicas, self.world.loop.time()):
@@ -311,6 +314,6 @@ class SimulatedNode:
     async def kill(self):
         self.store.cut = True
         self.delivering.cancel()
-        for fence in list(self.host.replicas):
-            if fence in self.host.replicas:
-                await self.host.stop_replica(fence)
+        for run in list(self.host.replicas):
+            if run in self.host.replicas:
+                await self.host.stop_replica(run)

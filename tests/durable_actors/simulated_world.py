@@ -17,7 +17,6 @@ from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownEr
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, JOB_PREFIX, AttemptHistory, RecordKey
-from wetware.work.core.replicas import ReadyReplica
 from wetware.work.node.repeatable_calls import job_claim
 
 RANDOM_FAULTS = (
@@ -113,8 +112,9 @@ class World:
 
     # --- the whole history
     async def run(self):
-        for number, node in enumerate(self.nodes.values()):
-            self._add_replica(number, node)
+        fence = next(self._numbers)  # replicas that are claimed together share it
+        for number in range(3):
+            self._add_replica(number, self.chance.choice(list(self.nodes.values())), fence)
         self._publish()
         await asyncio.sleep(2)
         watchers = [self.spawn(self._watch(key)) for key in self.keys[:2]]
@@ -267,10 +267,8 @@ class World:
             await self.chance.choice(list(self.nodes.values())).sweep()
 
     # --- replicas
-    def _add_replica(self, number, node):
-        fence = next(self._numbers)
-        node.add_replica(fence)
-        self._replicas = sorted([*self._replicas, ReadyReplica(number, node.name, fence, node.lease)])
+    def _add_replica(self, number, node, fence=0):
+        self._replicas = sorted([*self._replicas, node.add_replica(number, fence or next(self._numbers))])
 
     def _publish(self):
         for node in self.nodes.values():
@@ -286,10 +284,10 @@ class World:
         self._replicas = [each for each in self._replicas if each != replica]
         self._publish()
         host = self.nodes[replica.peer].host
-        if replica.fence in host.replicas:
-            await host.replicas[replica.fence].drain()
-        if replica.fence in host.replicas:
-            await host.stop_replica(replica.fence)
+        if replica.run in host.replicas:
+            await host.replicas[replica.run].drain()
+        if replica.run in host.replicas:
+            await host.stop_replica(replica.run)
 
     async def _make_changes(self):
         changes = [self._update, self._scale]
@@ -347,9 +345,7 @@ class World:
     async def _confuse(self, _node):
         """Let each node believe that it owns every key."""
         for node in self.nodes.values():
-            fence = next(self._numbers)
-            node.add_replica(fence)
-            node.see([ReadyReplica(0, node.name, fence, node.lease)])
+            node.see([node.add_replica(0, next(self._numbers))])
         await asyncio.sleep(self.chance.uniform(1, 8))
         self._publish()
 

@@ -35,11 +35,11 @@ from wetware.errors import (
     OutcomeUnknownError,
     RemoteError,
 )
-from wetware.work.core.replicas import ReadyReplica
+from wetware.work.core.replicas import ReadyReplica, RunId
 
 pytestmark = pytest.mark.search
 
-FENCE = 1
+RUN = RunId(0, 1)
 
 
 class Script:
@@ -52,7 +52,7 @@ class Script:
         self.started = defaultdict(asyncio.Event)
         self.x, self.y, _ = self.world.nodes.values()
         for node in self.x, self.y:
-            node.host.replicas[FENCE] = LocalReplica(SETTINGS, self)
+            node.host.replicas[RUN] = LocalReplica(SETTINGS, self)
 
     async def run(self, turn):
         name = turn.request.arguments.decode()
@@ -63,7 +63,7 @@ class Script:
 
     def route(self, owner, *nodes):
         for node in nodes or (self.x, self.y):
-            node.see([ReadyReplica(0, owner.name, FENCE, owner.lease)] if owner else [])
+            node.see([ReadyReplica(RUN.slot, owner.name, RUN.fence, owner.lease)] if owner else [])
 
     async def start(self, node, name):
         """Start a call, and return its task while its method waits for its gate."""
@@ -109,7 +109,7 @@ async def test_lock_is_deleted_even_if_the_store_is_slow_when_the_last_replica_s
     await asyncio.sleep(0.5)
     assert script.world.ledger.stored(KEYS.lock("a"))
     script.x.unfrozen.clear()
-    await script.x.host.stop_replica(FENCE)
+    await script.x.host.stop_replica(RUN)
     await asyncio.sleep(5)
     script.x.unfrozen.set()
     assert (await slow).status is Status.UNKNOWN
@@ -139,7 +139,7 @@ async def test_last_replica_that_is_stopping_runs_only_the_calls_that_its_class_
     script.route(script.x)
     slow = await script.start(script.x, "slow")
     script.route(None)
-    draining = asyncio.create_task(script.x.host.replicas[FENCE].drain())
+    draining = asyncio.create_task(script.x.host.replicas[RUN].drain())
     await asyncio.sleep(0)
     for holders, status in (("Cell/a",), Status.DONE), (("Other/a",), Status.NOT_RUN), ((), Status.NOT_RUN):
         origin = Origin(depth=len(holders), holders=holders)

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from wetware.durable_actors.core.turn_queue import Ticket
     from wetware.durable_actors.deployment import ClassSettings
     from wetware.durable_actors.node.account_records import AccountRecords
+    from wetware.work.core.replicas import RunId
 
 __all__ = ["ClassHost", "ClassStats", "LocalReplica", "Surroundings", "TurnResult", "not_registered"]
 
@@ -157,7 +158,7 @@ class ClassHost:
 
     Attributes:
         routes: the ready replicas on all nodes.
-        replicas: those on this node, by their fencing tokens.
+        replicas: those on this node, by their runs.
         known_locks: see `sweep_locks`.
     """
 
@@ -165,7 +166,7 @@ class ClassHost:
         self.keys = ClassKeys(records.account, name)
         self.records = records
         self.routes = Routes()
-        self.replicas: dict[int, LocalReplica] = {}
+        self.replicas: dict[RunId, LocalReplica] = {}
         self.stats = ClassStats()
         self.known_locks: dict[tuple[str, int], float] = {}
         self._node = node
@@ -183,7 +184,7 @@ class ClassHost:
     def replica_for(self, key: str) -> LocalReplica | None:
         """Return the replica that runs a key's turns; None if that is not on this node, or is stopping."""
         owner = self.routes.owner(key)
-        replica = self.replicas.get(owner.fence) if owner and owner.peer == self._node.me else None
+        replica = self.replicas.get(owner.run) if owner and owner.peer == self._node.me else None
         return None if replica is None or replica.is_draining else replica
 
     def replica_to_run(self, request: Request) -> LocalReplica | None:
@@ -215,9 +216,9 @@ class ClassHost:
         finally:
             del self._locks[turn]
 
-    async def stop_replica(self, fence: int) -> None:
+    async def stop_replica(self, run: RunId) -> None:
         """Cancel the turns of a replica, and forget it."""
-        replica = self.replicas.pop(fence)
+        replica = self.replicas.pop(run)
         replica.is_draining = True
         for turn in replica.turns:
             turn.cancel()

@@ -68,9 +68,9 @@ class EmbeddedDeployer:
             if name in self._current and self._current[name][0] == deployment:
                 return
             launch = partial(self._launch, await self._node.load(deployment.program), options)
-            fence = next(self._fences)
+            replica = ReadyReplica(0, self.hosts.me, next(self._fences), 0)
             keys = ClassKeys(self.hosts.me, name)
-            new = self.hosts.run_class(keys, fence, deployment.settings, grants, seconds, launch)
+            new = self.hosts.run_class(keys, replica.run, deployment.settings, grants, seconds, launch)
             self._running.add(new)
             try:
                 await new.pool.start()
@@ -79,7 +79,7 @@ class EmbeddedDeployer:
                 raise
             old = self._current.get(name)
             self._current[name] = deployment, new
-            self.hosts.set_replicas(*keys, [ReadyReplica(0, self.hosts.me, fence, 0)])
+            self.hosts.set_replicas(*keys, [replica])
         if old is not None:
             await self._retire(old[1])
 

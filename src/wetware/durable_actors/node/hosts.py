@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.durable_actors.node.process_pool import Launch
     from wetware.kv.server import StoreService
     from wetware.schema import actors_capnp as wire
-    from wetware.work.core.replicas import ReadyReplica
+    from wetware.work.core.replicas import ReadyReplica, RunId
     from wetware.work.node.node_lease import NodeLease
 
 __all__ = ["AccountActors", "Hosts", "RunningClass"]
@@ -140,7 +140,7 @@ class Hosts:
     def run_class(
         self,
         keys: ClassKeys,
-        fence: int,
+        run: RunId,
         settings: ClassSettings,
         grants: Mapping[str, ActorGrant],
         call_timeout: float,
@@ -151,25 +151,25 @@ class Hosts:
         rights = ClassRights(keys.account, keys.name, grants, call_timeout, caller)
         pool = ProcessPool(launch, rights, settings.turn_timeout, partial(self._shrink_pools, keys.account))
         host = self._host(*keys)
-        host.replicas[fence] = LocalReplica(settings, pool)
+        host.replicas[run] = LocalReplica(settings, pool)
         self._pools[pool] = keys.account
         if self._duties is None:
             self._duties = asyncio.create_task(self._do_duties(), name="durable actors")
-        return RunningClass(host.replicas[fence], pool, partial(self._stop_class, host, fence, pool))
+        return RunningClass(host.replicas[run], pool, partial(self._stop_class, host, run, pool))
 
     def _shrink_pools(self, account: str) -> None:
         for pool, owner in self._pools.items():
             if owner == account:
                 pool.shrink()
 
-    async def _stop_class(self, host: ClassHost, fence: int, pool: ProcessPool) -> None:
+    async def _stop_class(self, host: ClassHost, run: RunId, pool: ProcessPool) -> None:
         if self._pools.pop(pool, None) is None:
             return
         duties = None
         if not self._pools:
             duties, self._duties = self._duties, None
         try:
-            await host.stop_replica(fence)
+            await host.stop_replica(run)
         finally:
             if duties is not None:
                 duties.cancel()

@@ -18,6 +18,7 @@ from wetware.errors import WetwareError
 from wetware.schema.actors_capnp import Turns
 from wetware.spawn.options import Kind, Options, changed
 from wetware.work.core.records import is_actor_grant
+from wetware.work.core.replicas import RunId
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS
 from wetware.work.node.names import resolve_spec
 from wetware.work.stored_spec import read_stored_spec
@@ -63,7 +64,7 @@ class ServiceReplicas:
         )
         return self._hosts.run_class(
             ClassKeys(replica.place.account, checked_class_name(replica.place.name)),
-            replica.fence,
+            RunId(replica.place.key_as_int, replica.fence),
             ClassSettings.read(replica.version.actor),
             actors,
             DEFAULT_CALL_TIMEOUT_SECONDS if timeout is None else timeout,

@@ -63,7 +63,7 @@ __all__ += [
 ]
 __all__ += ["alternate_replica_slot", "find_leftover_replica_slot"]
 __all__ += ["RUN_PREFIX", "Run", "has_predecessor", "parse_run_key", "run_key"]
-__all__ += ["WARNING_PREFIX", "ReadyReplica"]
+__all__ += ["WARNING_PREFIX", "ReadyReplica", "RunId"]
 __all__ += ["HEALTH_PREFIX", "Health", "fallback_version", "obsolete_versions", "previous_version"]
 
 SERVICE_KEY: Final = "service"
@@ -181,13 +181,30 @@ class Replica(Task):
         return replace(self, version=version, ends=0, why="", said="", due=0.0)
 
 
-class ReadyReplica(NamedTuple):
-    """A replica that takes calls: its number, its node's peer id, its fencing token, and its node's lease."""
+class RunId(NamedTuple):
+    """Identifies a run of a replica. Replicas that a node has claimed together share their fencing token."""
 
-    number: int
+    slot: int
+    fence: int
+
+
+class ReadyReplica(NamedTuple):
+    """A replica that takes calls: its slot, its node's peer id, its fencing token, and its node's lease."""
+
+    slot: int
     peer: str
     fence: int
     holder: int
+
+    @property
+    def number(self) -> int:
+        """The replica's number, which both of its slots have."""
+        return replica_of(self.slot)
+
+    @property
+    def run(self) -> RunId:
+        """The run that takes the calls."""
+        return RunId(self.slot, self.fence)
 
 
 @dataclass(frozen=True, slots=True)

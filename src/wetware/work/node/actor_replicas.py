@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias
 
 from wetware.errors import LocalError, NodeStoppingError, WetwareError
 from wetware.work.core.records import WORK_PREFIX
-from wetware.work.core.replicas import ReadyReplica, replica_of
+from wetware.work.core.replicas import ReadyReplica
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
@@ -106,7 +106,7 @@ class ActorReplicas:
 
 def _ready_replicas(known: KnownService) -> list[ReadyReplica]:
     return sorted(
-        ReadyReplica(replica_of(slot), copy.process.partition("@")[2], copy.fence, copy.holder)
+        ReadyReplica(slot, copy.process.partition("@")[2], copy.fence, copy.holder)
         for slot, copy in known.replicas.items()
         if copy.ready and (slot, copy.fence) not in known.stopping
     )
