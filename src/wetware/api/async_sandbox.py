@@ -21,7 +21,6 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.blocking import call_on, close_at_exit
 from wetware.errors import ClosedError, LocalError, RemoteError, SandboxBusyError, WetwareError
 from wetware.sandbox.core.losses import notice_of
-from wetware.sandbox.function_calls import call_function
 from wetware.sandbox.running import streaming
 from wetware.sandbox.snapshots.saved import NameInUseError
 from wetware.sandbox.steps import StepInput, with_notice
@@ -241,6 +240,8 @@ class AsyncSandbox(SandboxConstructor):
             kwargs: Its keyword arguments.
             timeout: As for `run`.
         """
+        from wetware.sandbox.function_calls import call_function  # a first sandbox starts without it
+
         return await call_function(
             lambda source, values: self.run(source, values=values, timeout=timeout),
             self._typed,
