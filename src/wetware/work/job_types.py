@@ -1,4 +1,4 @@
-"""The results and states of jobs."""
+"""The arguments, results and states of jobs."""
 
 from __future__ import annotations
 
@@ -6,12 +6,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from wetware.sandbox.result import Result
+from wetware.work.specs import JobSpec
 
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.work.core.waiting import WaitingReason
 
-__all__ = ["Attempt", "JobResult", "JobState"]
+__all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
 
 
 class Attempt(NamedTuple):
