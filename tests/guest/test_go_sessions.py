@@ -79,15 +79,15 @@ class Lines:
 async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sessions):
     executor, guests = node._running_components[2], node.guests
     process = executor.start(
-        {
-            "program": sessions,
-            "name": "x",
-            "args": ["pattern", "more"],
-            "stdout": "capture",
-            "stderr": "capture",
-            "numbered": True,
-            "limits": ROOMY,
-        }
+        SpawnPlan(
+            program=sessions,
+            name="x",
+            args=["pattern", "more"],
+            stdout="capture",
+            stderr="capture",
+            numbered=True,
+            limits=ROOMY,
+        )
     )
     guests.attach(process, guests.session(process, SpawnPlan(executor=True)))
     lines = await lines_of(process)
