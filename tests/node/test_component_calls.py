@@ -9,6 +9,7 @@ from itertools import product
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from shared_nodes import kill_processes
+from tenant_cluster import TENANT, tenant_cluster
 from typed_components import ALLOCATOR, CALCULATOR, OPTIONS, mirror, named
 
 from wetware import (
@@ -264,7 +265,7 @@ async def test_invalid_reply_from_a_worker_ends_the_process(start, header):
 
 
 @pytest.mark.slow
-async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
+async def test_runs_and_jobs_refuse_a_component_without_a_main_function(tmp_path):
     async with (
         Node() as node,
         Cluster(node, listen="127.0.0.1:0", multicast=False) as cluster,
@@ -276,7 +277,8 @@ async def test_runs_and_jobs_refuse_a_component_without_a_main_function():
                 await spawner.run(CALCULATOR, limits={"deadline": 5}, **options)
         async with await there.spawn(CALCULATOR) as process:
             assert await (await (await client.process(process.address)).capability()).add(1, 2) == 3
-        await (jobs := await client.jobs("q")).use(CALCULATOR)
+    async with tenant_cluster(tmp_path / "tenants", ada=TENANT) as tenants:
+        await (jobs := await (await tenants.login("ada")).client.jobs("q")).use(CALCULATOR)
         await jobs.add(["a"])
         assert ["has no main function" in str(done.reason) async for done in jobs.results()] == [True]
 

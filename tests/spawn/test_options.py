@@ -243,7 +243,7 @@ def seen(monkeypatch):
         real = getattr(module, name)
 
         def record(*arguments, **more):
-            calls.append(repr([getattr(each, "given", each) for each in arguments]))
+            calls.append(repr(tuple(getattr(each, "given", each) for each in arguments)))
             return real(*arguments, **more)
 
         monkeypatch.setattr(module, name, record)
