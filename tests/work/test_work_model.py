@@ -157,8 +157,8 @@ class Work(RuleBasedStateMachine):
         async def run_job(_node, _use, _options, item, *_):
             return result(code=item)
 
-        async def spawn(program, *, env, **_spec):
-            return Replica(self.running, (env["WW_SERVICE"], program))
+        async def spawn(program, options, _purpose):
+            return Replica(self.running, (options.env["WW_SERVICE"], program))
 
         modules = (
             function_runner,
@@ -177,7 +177,7 @@ class Work(RuleBasedStateMachine):
         self.patch.setattr(function_turn, "Session", Session)
         self.patch.setattr(function_turn, "AccountSpawner", lambda *_: None)
         self.patch.setattr(SecretStore, "_blobs_of", lambda *_: blobs)
-        node = SimpleNamespace(spawn=spawn, must_reuse_workers=False)
+        node = SimpleNamespace(spawn_with=spawn, must_reuse_workers=False)
         kinds = [
             partial(job_runner.JobRunner, session=lambda _: node),
             partial(replica_runner.ReplicaRunner, session=lambda _: node, me=lambda: Candidate("node")),
