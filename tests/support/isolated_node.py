@@ -3,13 +3,14 @@
 import pytest
 
 from wetware import Node
+from wetware.spawn.options import Options
 
 __all__ = ["BOTH_WAYS", "IN_THE_NODE", "NODES", "ON_BOTH_NODES", "IsolatedNode"]
 
 
 class IsolatedNode(Node):
-    async def spawn(self, program, **spec):
-        return await super().spawn(program, **{"isolation": "process", **spec})
+    async def _spawn(self, program, options):  # runs and interpreters also start here
+        return await super()._spawn(program, Options(**{"isolation": "process", **options.given}))
 
     @property
     def is_forking(self):
