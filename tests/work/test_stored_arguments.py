@@ -9,12 +9,15 @@ from tenant_cluster import TENANT, tenant_cluster
 from wetware.base.versions import PREVIOUS_VERSION, TooNewError
 from wetware.cli.work import function
 from wetware.cli.work.options import pop_work_options
+from wetware.durable_actors.client import build_deployment
 from wetware.errors import LocalError
 from wetware.spawn.option_rows import Stored
 from wetware.spawn.options import OPTIONS, Kind, parse
 from wetware.work.core.functions import FunctionDefinition
 from wetware.work.core.records import QueueConfig, needed_version
 from wetware.work.core.replicas import Version
+from wetware.work.jobs import Jobs
+from wetware.work.services import Service
 from wetware.work.stored_spec import NAME_OF_KEY, read_stored_spec, stored_spec
 
 pytestmark = PYTHON_GUESTS
@@ -138,3 +141,13 @@ def test_options_are_stored_in_the_callers_order_with_the_empty_values_of_0_5_0(
     given = {"network": False, "typed": False, "call_timeout": None, "env": None, "values": {}, "dirs": {}}
     stored = stored_spec(parse(Kind.QUEUE, given, "use"))
     assert repr(stored) == "{'network': False, 'patience': inf, 'env': None, 'values': {}, 'dirs': {}}"
+
+
+async def test_error_for_a_mistyped_argument_also_lists_the_methods_own_settings():
+    for call, setting in (
+        (Jobs(None, "q").use("1", max_atempts=2), "max_attempts"),
+        (Service(None, "s").run(b"", replica=2), "replicas"),
+        (build_deployment(object, turn_timout=2), "turn_timeout"),
+    ):
+        with pytest.raises(TypeError, match=f"its options include .*, {setting}"):
+            await call

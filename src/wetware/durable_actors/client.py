@@ -386,7 +386,7 @@ async def build_deployment(
     """Check the arguments of `Actors.register`, and build the class's program. This makes no request."""
     from wetware.durable_actors.program import build_program, check_durable, read_only_methods
 
-    options = parse(Kind.DURABLE_ACTOR, spec, "register")
+    options = parse(Kind.DURABLE_ACTOR, spec, "register", build_deployment.__kwdefaults__ or ())
     methods = read_only_methods(check_durable(kind))
     name = checked_class_name(kind.__name__ if name is None else name)
     if replicas is not None and (type(replicas) is not int or replicas < 1):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 import click
 
@@ -33,7 +33,9 @@ from wetware.spawn.options import OPTIONS, Kind, accepted_by
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
+    from wetware.cli.options import Grant, VolumeGrant
     from wetware.cluster_client import ClusterClient
+    from wetware.spawn.option_rows import Option
 
 __all__ = ["file_option", "no_fetch_option", "pop_work_options", "read_file_options", "read_input"]
 __all__ += ["source_options", "source_spec", "work_options"]
@@ -133,29 +135,35 @@ def read_file_options(paths: Sequence[str]) -> dict[str, bytes]:
     return files
 
 
-async def pop_work_options(client: ClusterClient, given: dict[str, Any], kind: Kind) -> dict[str, Any]:
+async def pop_work_options(client: ClusterClient, given: dict[str, object], kind: Kind) -> dict[str, object]:
     """Move the values of `work_options` from `given` to keyword arguments. This uploads each `--dir`."""
     spec: dict[str, object] = {}
     for name in accepted_by(kind):
         if name in _OWN_FLAGS:
             spec |= await _pop_own_flags(client, given, name)
         elif (flag := OPTIONS[name].flag) is not None and flag.help:
-            value, shape = given.pop(name), OPTIONS[name].check.shape
-            if shape == "pairs":
-                if not all("=" in text for text in value):
-                    raise click.UsageError(f"invalid {flag.names}: use {flag.metavar}")
-                value = dict(text.split("=", 1) for text in value)
-            if value or shape == "switch":
-                spec[name] = list(value) if shape == "list" else value
+            value = _plain_value(given.pop(name), OPTIONS[name])
+            spec |= {} if value is None else {name: value}
     return spec
 
 
-async def _pop_own_flags(client: ClusterClient, given: dict[str, Any], name: str) -> Mapping[str, object]:
+def _plain_value(given: object, row: Option) -> object:
+    """Convert the value of a derived flag. Return None if it was not given, unless it is a switch."""
+    if not isinstance(given, tuple):
+        return given
+    if row.check.shape == "list":
+        return list(given) or None
+    if row.flag and not all("=" in text for text in given):
+        raise click.UsageError(f"invalid {row.flag.names}: use {row.flag.metavar}")
+    return dict(text.split("=", 1) for text in given) or None
+
+
+async def _pop_own_flags(client: ClusterClient, given: dict[str, object], name: str) -> Mapping[str, object]:
     match name:
         case "files":
-            return {name: read_file_options(given.pop("files"))}
+            return {name: read_file_options(_pop_words(given, "files"))}
         case "capabilities":
-            return await parse_capability_options(client, given.pop("capability"))
+            return await parse_capability_options(client, _pop_words(given, "capability"))
         case "env":
             return {name: pop_environment_options(given)}
         case "dirs":
@@ -163,21 +171,31 @@ async def _pop_own_flags(client: ClusterClient, given: dict[str, Any], name: str
         case "isolation":
             return pop_isolation_options(given)
         case _:
-            return {name: headers_by_host(headers, "NAME")} if (headers := given.pop("http_secret")) else {}
+            return (
+                {name: headers_by_host(headers, "NAME")}
+                if (headers := _pop_words(given, "http_secret"))
+                else {}
+            )
 
 
-async def _pop_directories(client: ClusterClient, given: dict[str, Any]) -> dict[str, object]:
+def _pop_words(given: dict[str, object], name: str) -> Sequence[str]:
+    return cast("Sequence[str]", given.pop(name))
+
+
+async def _pop_directories(client: ClusterClient, given: dict[str, object]) -> dict[str, object]:
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
     from wetware.work.core.records import READ_ONLY_SUFFIX
 
     access, dirs = ClientAccess(client), dict[str, object]()
-    warn_of_hidden_mounts(*given.get("volumes", ()), *given.get("directories", ()))
-    for volume in given.pop("volumes", ()):
+    volumes = cast("Sequence[VolumeGrant]", given.pop("volumes"))
+    directories = cast("Sequence[Grant]", given.pop("directories"))
+    warn_of_hidden_mounts(*volumes, *directories)
+    for volume in volumes:
         if volume.inside:
             raise click.UsageError("--volume cannot have a subdirectory here: use --volume VOLUME[:GUEST]")
         dirs[volume.guest] = volume.volume + ("" if volume.writable else READ_ONLY_SUFFIX)
-    for grant in given.pop("directories", ()):
+    for grant in directories:
         if grant.writable:
             raise click.UsageError(
                 "an uploaded directory is read-only, so :rw is not allowed: use --dir HOST[:GUEST]"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from wetware.base.limit_table import non_default, resolve
 from wetware.errors import LocalError, WetwareError
@@ -54,7 +54,7 @@ class _RecentSession(NamedTuple):
 
     session: AccountSession
     policy_revision: int
-    admitted: dict[str, tuple[Mapping[str, Any], Options, Limits]]
+    admitted: dict[str, tuple[Mapping[str, object], Options, Limits]]
 
 
 class AdmissionControl:
@@ -98,7 +98,7 @@ class AdmissionControl:
             asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
         return recent
 
-    def check_queue(self, queue: str, spec: Mapping[str, Any]) -> tuple[Options, Limits]:
+    def check_queue(self, queue: str, spec: Mapping[str, object]) -> tuple[Options, Limits]:
         """Call `check_record`, caching the result until `spec`, the policy or the session changes."""
         account = queue.split("/")[1]
         admitted = self._recent_session(account).admitted
@@ -106,7 +106,7 @@ class AdmissionControl:
             admitted[queue] = spec, *self.check_record(account, spec)
         return admitted[queue][1:]
 
-    def check_record(self, account: str, spec: Mapping[str, Any]) -> tuple[Options, Limits]:
+    def check_record(self, account: str, spec: Mapping[str, object]) -> tuple[Options, Limits]:
         """Call `check_grants` for the arguments of a record. Also return its `stored_options`."""
         try:
             options = stored_options(spec)
@@ -159,7 +159,7 @@ class AdmissionControl:
                 )
         return limits_for_work(asked, Limits.of(grant.limits.per_process))
 
-    async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
+    async def refusal_reason(self, account: str, spec: Mapping[str, object]) -> str:
         """Call `refusal_of` for the arguments of a record."""
         try:
             return await self.refusal_of(account, stored_options(spec))

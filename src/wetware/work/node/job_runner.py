@@ -372,7 +372,7 @@ class JobRunner(TaskRunner[Job]):
 
     async def _load_run_inputs(
         self, place: RecordKey, task: Job, use: QueueConfig
-    ) -> tuple[AccountSession, QueueConfig, Options, Any]:
+    ) -> tuple[AccountSession, QueueConfig, Options, object]:
         """Return what a job needs to run: the account's session, the configuration, its options and its item.
 
         The options are the queue's, with the policy's limits and the job's files applied.
@@ -521,7 +521,7 @@ async def _run_empty_program(node: AccountSession, use: QueueConfig, options: Op
 
 
 async def _run(
-    node: AccountSession, use: QueueConfig, options: Options, item: Any, attempt: JobAttempt
+    node: AccountSession, use: QueueConfig, options: Options, item: object, attempt: JobAttempt
 ) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
