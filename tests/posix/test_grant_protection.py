@@ -16,6 +16,7 @@ from wetware.wasm.files.file_types import FileError
 from wetware.wasm.files.listing import entries
 from wetware.wasm.files.nested_grants import NestedGrants
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE
+from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.runtime.engine import parse_text_format
 from wetware.wasm.system.linux_capabilities import read_capabilities
 
@@ -100,6 +101,7 @@ async def test_read_only_grant_inside_a_writable_one_cannot_be_changed(tmp_path,
 
 @pytest.mark.guarantee("nested-grants")
 @pytest.mark.slow
+@pytest.mark.skipif(not shell_commands(), reason="needs `make.py data shell`")
 @BOTH_MODES
 async def test_commands_and_file_methods_cannot_change_a_nested_grant(tmp_path, grants, isolation):
     (tmp_path / "hard").unlink()

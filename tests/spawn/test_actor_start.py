@@ -100,7 +100,7 @@ async def test_missing_or_malformed_import_is_refused_before_a_spawn(isolation):
     async with Node() as node:
         with pytest.raises(NotRunnableError, match=r"No module named 'tiny'.*add it to `packages`"):
             await node.actor(Probe, imports=["tiny"], isolation=isolation)
-        with pytest.raises(LocalError, match="imports must be a list"):
+        with pytest.raises(LocalError, match="invalid imports 'json': use a list"):
             await node.actor(Probe, imports="json", isolation=isolation)
 
 
