@@ -36,3 +36,21 @@ async def test_every_key_answers_after_a_replica_of_its_node_was_removed_or_kill
     await until(lambda: before - host.replicas.keys())
     assert len(before & host.replicas.keys()) == 1
     assert await add_to_all() == {3}
+
+
+async def test_classes_with_the_same_code_but_other_names_or_actor_grants_share_no_worker(cluster):
+    actors, [node] = cluster.client.actors, cluster.nodes
+
+    async def label_of_turns(name, **options):
+        await (await actors.register(Tally, name=name, isolation="account", **options))["a"].add()
+        rows = [row for row in node.ps() if row.name == name and row.ppid != 1]
+        return node.find(max(rows, key=lambda row: row.created).pid).reuse_label
+
+    labels = [
+        await label_of_turns("First"),
+        await label_of_turns("Second"),
+        await label_of_turns("Third", capabilities={"other": actors["First"]["a"]}),
+        await label_of_turns("Third", capabilities={"other": actors["First"]["b"]}),
+    ]
+    assert all(labels)
+    assert len({*labels}) == len(labels)

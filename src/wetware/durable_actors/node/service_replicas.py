@@ -16,6 +16,7 @@ from wetware.durable_actors.granted import ActorGrant
 from wetware.durable_actors.node.turn_process import Launched
 from wetware.errors import WetwareError
 from wetware.schema.actors_capnp import Turns
+from wetware.services.reuse_labels import combined_label
 from wetware.spawn.options import Kind, Options, changed
 from wetware.work.core.records import is_actor_grant
 from wetware.work.core.replicas import RunId
@@ -62,6 +63,10 @@ class ServiceReplicas:
         others = changed(
             options, grants={variable: stored[variable] for variable in stored.keys() - actors.keys()}
         )
+        if options.isolation == "account" or options.isolation_label or replica.session.must_reuse_workers:
+            # `resolve_spec` sees neither the grants of actors, nor the one that a class has on itself.
+            label = combined_label(options.isolation_label, replica.place.name, stored)
+            others = changed(others, isolation_label=label)
         return self._hosts.run_class(
             ClassKeys(replica.place.account, checked_class_name(replica.place.name)),
             RunId(replica.place.key_as_int, replica.fence),
