@@ -6,7 +6,7 @@ import json
 import pydoc
 import re
 import runpy
-from collections import deque
+from collections import UserDict, deque
 from pathlib import Path
 
 import pytest
@@ -24,6 +24,7 @@ from wetware.host.specs import NodeActorSpec
 from wetware.sandbox import packages, run
 from wetware.sandbox.session import launcher
 from wetware.sandbox.specs import InterpreterSpec, RunSpec, SessionSpec
+from wetware.schema.capstore_capnp import CapStore_Server
 from wetware.services.reuse_labels import label_with_grants
 from wetware.services.volumes import VolumeServer
 from wetware.spawn.options import Kind, Options, Role, accepted_by, changed, check_values, parse, with_role
@@ -339,3 +340,13 @@ def test_label_follows_the_content_of_a_collection_of_hosts():
     before = label(hosts := deque(["a.test"]))
     hosts.append("b.test")
     assert before == label({"a.test": 1}.keys()) != label(hosts) == label(["b.test", "a.test"])
+
+
+def test_capability_that_is_also_a_collection_is_compared_by_identity():
+    class Names(CapStore_Server, UserDict):
+        __eq__, __hash__ = object.__eq__, object.__hash__
+        get = set = None
+
+    stores = Names(a="b"), Names(a="b")
+    labels = {label_with_grants(Options(isolation="account", cap_store=each)).reuse_label for each in stores}
+    assert len(labels - {""}) == 2

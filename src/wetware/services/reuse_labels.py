@@ -59,6 +59,10 @@ def label_with_grants(options: Options, *, by_name: bool = False) -> Options:
 
 def _described(option: str, value: object) -> object:
     """Return plain data that is equal only for the same grants. Raises `TypeError`."""
+    from wetware.capnp.runtime import Server
+
+    if isinstance(value, Server):  # it may also be a collection
+        return _identity(value)
     if option == "capabilities" and isinstance(value, Mapping):
         return [(name, _identity(value[name])) for name in sorted(value)]
     if isinstance(value, Mapping):
