@@ -158,7 +158,7 @@ class Claimer:
             except _LeaseLostError as error:
                 _log.warning("%s: other nodes take over its work", error)
             except Exception:  # noqa: BLE001 - or the node would do no work from here on, and not say so
-                _log.exception("the job worker failed and restarts; please report this")
+                _log.exception("the claimer of tasks failed and restarts; please report this")
             await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     @property
