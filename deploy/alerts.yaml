@@ -52,7 +52,7 @@ groups:
         expr: max by (job, cluster) (wetware_actor_failed_messages) > 0
         labels: {severity: warning}
         annotations:
-          summary: A message to a durable actor failed its last attempt. `ww doctor` names its class.
+          summary: A message to a durable actor has failed, or keeps failing. `ww doctor` names its class.
       - alert: WetwareActorMessagesOverdue
         expr: max by (job, cluster) (wetware_actor_oldest_due_message_age_seconds) > 600
         labels: {severity: warning}

@@ -8,16 +8,13 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from wetware.durable_actors.core.records import Head, Message, split
-from wetware.durable_actors.core.turn import (
-    DELETE_METHOD,
-    MAX_MESSAGE_ATTEMPTS,
-    Outcome,
-    Outgoing,
-    Request,
-)
+from wetware.durable_actors.core.records import FAILING_ATTEMPTS, Head, Message, split
+from wetware.durable_actors.core.turn import DELETE_METHOD, Outcome, Outgoing, Request
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.raft.testing.linearizability import Operation, check
+
+LISTED_FIELDS = b"fields"
+"""The result of an error that the class lists."""
 
 
 class Intent(NamedTuple):
@@ -37,10 +34,7 @@ class Sent:
     earliest: float
     incarnation: int
     failures: int = 0
-
-    @property
-    def has_failed(self):
-        return self.failures >= MAX_MESSAGE_ATTEMPTS
+    has_failed: bool = False
 
 
 class LastWriter:
@@ -139,8 +133,10 @@ class Ledger:
         self.counts["void message"] += is_void
         if outcome.reply.raised:
             sent.failures += 1
+            sent.has_failed = sent.failures >= FAILING_ATTEMPTS and outcome.reply.result == LISTED_FIELDS
             self.counts["failed message"] += sent.has_failed
         else:
+            self.counts["message that has outlasted an outage"] += sent.failures > FAILING_ATTEMPTS
             del self.pending[name]
 
     def _change_key(self, key, outcome, began):

@@ -5,7 +5,7 @@ import contextlib
 import contextvars
 from types import SimpleNamespace
 
-from simulated_ledger import Intent
+from simulated_ledger import LISTED_FIELDS, Intent
 from simulated_store import SimulatedStore
 
 from wetware.durable_actors.caller import Caller
@@ -140,7 +140,11 @@ class Methods:
             except TimeoutError:
                 return failure("too slow", "TimeoutError")
         await self._node.unfrozen.wait()
-        if name.endswith("!") or chance.random() < world.failure_rate:
+        if name.endswith("!"):
+            return Outcome(Reply(LISTED_FIELDS, "ValueError"))
+        if (
+            request.message and world.is_dependency_down(request.key)
+        ) or chance.random() < world.failure_rate:
             return failure(str(request.origin.epoch), "ArithmeticError")
         reply = Reply(seen.state)
         if is_read_only:  # its node must ignore these

@@ -65,6 +65,7 @@ class World:
         self._replicas = []
         self._cursors = {}
         self._is_healed = False
+        self._outages = {}  # by key: their end
         self.loop.set_exception_handler(lambda _, context: self.ledger.require(False, 8, context))
         self.nodes = {name: SimulatedNode(self, name) for name in "xyz"}
         self.write({KEYS.record: ClassRecord().content()})
@@ -73,6 +74,9 @@ class World:
         has_happened = self.chance.random() < self._rates.get(fault, 0)
         self.ledger.counts[fault] += has_happened
         return has_happened
+
+    def is_dependency_down(self, key):
+        return self.loop.time() < self._outages.get(key, 0)
 
     def long_delay(self):
         return self.chance.uniform(0, self.chance.choice([0.3, 3, MAX_DELAY_SECONDS]))
@@ -293,6 +297,7 @@ class World:
         changes = [self._update, self._scale]
         if not self._is_planned:
             faults = [self._kill, self._freeze, self._confuse, self._confuse, self._fill, self._set_clock]
+            faults.append(self._lose_dependency)
             changes += self.chance.sample(faults, 4)
         while not self._is_healed:
             await asyncio.sleep(self.chance.uniform(0, 2))
@@ -353,6 +358,10 @@ class World:
         self.store.full = True
         await asyncio.sleep(self.chance.uniform(0, 2))
         self.store.full = False
+
+    async def _lose_dependency(self, _node):
+        """Let the messages to one key fail for minutes."""
+        self._outages[self.chance.choice(self.keys)] = self.loop.time() + self.chance.uniform(60, 600)
 
     async def _set_clock(self, node):
         node.clock_error = self.chance.uniform(-1, 1) * self.chance.choice([2, MAX_CLOCK_ERROR_SECONDS])

@@ -26,6 +26,10 @@ def doubled(method):
     return put
 
 
+class RejectedError(Exception):
+    pass
+
+
 class Box:
     def __init__(self):
         self.got = []
@@ -34,6 +38,11 @@ class Box:
     def put(self, value):
         if value == self.refuses:
             raise ValueError(f"not {value}")
+        self.got.append(value)
+
+    def reject(self, value):
+        if value == self.refuses:
+            raise RejectedError(value)
         self.got.append(value)
 
     @doubled
@@ -56,9 +65,9 @@ class Box:
     def read(self):
         return self.got
 
-    def post(self, to, values, *, fail=False):
+    def post(self, to, values, method="put", *, fail=False):
         for value in values:
-            keyed.send(keyed.actor(to).put, value)
+            keyed.send(getattr(keyed.actor(to), method), value)
         if fail:
             raise ValueError("after sending")
 
@@ -203,14 +212,56 @@ async def test_deleting_a_key_ends_its_own_alarms(node, monkeypatch, is_created_
     assert await boxes.delete("a") == is_created_again
 
 
-async def test_failing_message_holds_its_successors_and_is_then_kept(node, monkeypatch):
+@pytest.fixture
+def short_delays(monkeypatch):
     monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 0.001)
+    monkeypatch.setattr(turn, "MAX_RETRY_SECONDS", 0.01)
+
+
+@pytest.mark.usefixtures("short_delays")
+@pytest.mark.parametrize("end", ["recovery", "discard"])
+async def test_failing_message_is_logged_and_holds_its_successors_until_it_ends(node, capfd, end):
+    boxes = await node.actors.register(Box, errors=[RejectedError])
+    await boxes["b"].refuse("bad")
+    await boxes["a"].post("b", ["bad", "next"])
+    (failing,) = await until(
+        lambda: listed(boxes.messages(failed=True)), lambda found: found and found[0].attempts > 7
+    )
+    assert (failing.is_failing, failing.has_failed, failing.error) == (True, False, "ValueError: not bad")
+    assert failing.arguments == "'bad'"
+    assert await boxes["b"].read() == []
+    if end == "discard":
+        assert await boxes.discard(*[each.id for each in await listed(boxes.messages())]) == 1
+    else:
+        await boxes["b"].refuse(None)
+    got = await until(boxes["b"].read, lambda got: "next" in got)
+    assert got == ["bad"] * (end == "recovery") + ["next"]
+    log = capfd.readouterr().err
+    assert log.count("the message Box['b'].put has failed") >= failing.attempts
+    assert 'raise ValueError(f"not {value}")' in log
+
+
+async def test_new_code_retries_a_failing_message_at_once(node, monkeypatch):
+    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 3600.0)
+    monkeypatch.setattr(turn, "MAX_RETRY_SECONDS", 3600.0)
     boxes = await node.actors.register(Box)
     await boxes["b"].refuse("bad")
-    await boxes["a"].post("b", ["bad", "bad", "next"])
+    await boxes["a"].post("b", ["bad"])
+    await until(lambda: listed(boxes.messages()), lambda found: found[0].attempts)
+    await boxes["b"].refuse(None)
+    await node.actors.register(Box, env={"VERSION": "2"})
+    assert await until(boxes["b"].read) == ["bad"]
+
+
+@pytest.mark.usefixtures("short_delays")
+async def test_message_with_a_listed_error_holds_its_successors_and_is_then_kept(node):
+    boxes = await node.actors.register(Box, errors=[RejectedError])
+    await boxes["b"].refuse("bad")
+    await boxes["a"].post("b", ["bad", "bad", "next"], "reject")
     await until(boxes["b"].read)
     first, second = await listed(boxes.messages(failed=True))
-    assert (first.key, first.attempts, first.error) == ("b", 5, "ValueError: not bad")
+    assert (first.key, first.attempts, first.has_failed, first.is_failing) == ("b", 5, True, False)
+    assert "RejectedError" in first.error
     await boxes["b"].refuse(None)
     assert await boxes.discard(second.id, "unknown") == 1
     assert await boxes.retry() == 1
@@ -218,15 +269,17 @@ async def test_failing_message_holds_its_successors_and_is_then_kept(node, monke
     assert await listed(boxes.messages()) == []
 
 
-async def test_message_whose_commit_is_too_large_with_an_unchanged_state_fails(node, monkeypatch):
-    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 0.001)
+@pytest.mark.usefixtures("short_delays")
+async def test_message_whose_commit_is_too_large_with_an_unchanged_state_fails(node, caplog):
     boxes = await node.actors.register(Box)
     await boxes["a"].fill_and_shout_later()
     with pytest.raises(ValueError, match="most of them for the state"):
         await boxes["a"].shout(500_000)
-    assert await until(boxes["a"].read) == ["next"]
-    (failed,) = await listed(boxes.messages(failed=True))
+    (failed,) = await until(lambda: listed(boxes.messages(failed=True)))
     assert "most of them for the state" in failed.error
+    assert caplog.text.count("most of them for the state") == 1
+    assert await boxes.discard(failed.id) == 1
+    assert await until(boxes["a"].read) == ["next"]
 
 
 async def test_full_store_delays_a_message_without_using_its_attempts(node, monkeypatch, caplog):

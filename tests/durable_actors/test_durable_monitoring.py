@@ -17,7 +17,7 @@ from wetware.admin.nodes import NodeRow
 from wetware.cli.cluster import checks
 from wetware.cli.ui import WebUi
 from wetware.cluster.net.addresses import Address
-from wetware.durable_actors.core import turn
+from wetware.durable_actors.core import records, turn
 from wetware.errors import LocalError
 from wetware.guest import granted, keyed
 
@@ -44,7 +44,9 @@ class Mailer:
 
 @pytest.fixture(autouse=True)
 def one_attempt(monkeypatch):
-    monkeypatch.setattr(turn, "MAX_MESSAGE_ATTEMPTS", 1)
+    monkeypatch.setattr(records, "FAILING_ATTEMPTS", 1)
+    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 3600.0)
+    monkeypatch.setattr(turn, "MAX_RETRY_SECONDS", 3600.0)
 
 
 async def health_of(client):

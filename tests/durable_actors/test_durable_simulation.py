@@ -3,7 +3,7 @@
 1. Each key's history is linearizable, including reads and deletions.
 2. An acknowledged call commits once. A method's error commits no change, even later.
 3. State, receipt, messages and events commit together.
-4. Every message commits once and in order, or is cancelled or listed as failed. None runs early.
+4. Every message commits once and in order, or is cancelled or fails with a listed error. None runs early.
 5. Streams have no gap or duplicate.
 6. A call reaches only its key, and a read-only one commits nothing. `test_capabilities.py` tests the handles.
 7. Planned changes fail no call and repeat no turn.
@@ -44,6 +44,7 @@ def test_histories_reach_every_fault_and_outcome():
     expected = {*RANDOM_FAULTS, *(status.name for status in turn.Status)}
     expected |= {"kill", "freeze", "confuse", "fill", "set_clock", "update", "scale", "lock", "LimitError"}
     expected |= {"void message", "failed message", "cancelled message", "event", "trimmed stream"}
+    expected |= {"message that has outlasted an outage"}
     expected |= {f"awaited call: {each}" for each in ("ok", "RuntimeError", "TimeoutError")}
     assert expected - counts.keys() == set()
 

@@ -52,8 +52,9 @@ def test_exactly_the_due_and_oldest_messages_of_idle_keys_are_offered(seed):
             inbox.put(stored[-1], now)
         elif action < 0.6 and stored:
             old = stored.pop(chance.randrange(len(stored)))
-            inbox.remove(old.record, now)
-            if chance.random() < 0.4:  # its method has failed
+            if chance.random() > 0.4:
+                inbox.remove(old.record, now)
+            else:  # its method has failed
                 changes = {"due": now + 3.0, "has_failed": chance.random() < 0.3}
                 message = replace(old.message, first_version=old.message.sent_at(old.version), **changes)
                 stored.append(Letter(old.record, now, message))
@@ -90,8 +91,29 @@ def test_key_with_a_backlog_takes_turns_with_other_keys():
 def test_message_of_another_node_is_offered_once_its_key_has_moved_here():
     inbox = inbox_with(letter(1))
     assert take_all(inbox, 0.0, lambda _key: False) == take_all(inbox, 0.0) == []
-    inbox.on_owners_changed()
+    inbox.on_owners_changed(0.0)
     assert take_all(inbox, 0.0) == [letter(1)]
+
+
+@pytest.mark.parametrize("change", ["during the attempt", "after the failure", "never"])
+def test_failed_message_waits_for_its_delay_unless_the_replicas_have_changed(change):
+    inbox = inbox_with(first := letter(1), letter(2))
+    assert take_all(inbox, 0.0) == [first]
+    if change == "during the attempt":
+        inbox.on_owners_changed(1.0)
+    inbox.finish(first, 3.0)
+    failed = Letter(first.record, 3, replace(first.message, first_version=1, attempts=9, due=60.0))
+    inbox.put(failed, 2.0)
+    if change == "after the failure":
+        inbox.on_owners_changed(2.0)
+    assert (len(inbox), inbox.failed) == (2, {first.record})
+    assert take_all(inbox, 2.0) == ([] if change == "never" else [failed])
+    assert take_all(inbox, 60.0) == ([failed] if change == "never" else [])
+
+
+def test_message_that_has_failed_before_a_restart_is_offered_at_once():
+    failed = letter(1, attempts=9, due=60.0)
+    assert take_all(inbox_with(failed), 0.0) == [failed]
 
 
 def test_waiting_alarms_are_not_looked_at():
@@ -106,7 +128,7 @@ def test_clock_that_is_set_back_neither_delays_a_message_nor_releases_an_alarm()
     assert take_all(inbox, 9000.0, lambda _key: False) == []
     inbox.put(letter(2, "b"), 9000.0)
     inbox.on_clock_set_back(100.0)
-    inbox.on_owners_changed()
+    inbox.on_owners_changed(100.0)
     assert take_all(inbox, 100.0) == [letter(2, "b")]
     assert take_all(inbox, 500.0) == [letter(1, due=500.0)]
     assert inbox.next_due == math.inf

@@ -95,7 +95,9 @@ class MessageInfo:
         name: the name that the sender has given to it, if any.
         due: its earliest start, in seconds since the epoch; 0 for at once.
         attempts, error: how often its method has failed, and the latest error.
-        has_failed: whether it has no attempt left.
+        has_failed: whether it is no longer retried. Its successors then proceed.
+        is_failing: whether it has failed five times or more, and is still retried. Its successors wait.
+        arguments: its arguments as text; of large ones, only the start.
     """
 
     id: str
@@ -107,6 +109,8 @@ class MessageInfo:
     attempts: int
     error: str
     has_failed: bool
+    is_failing: bool = False
+    arguments: str = ""
 
 
 class _Connection:
@@ -309,12 +313,12 @@ class ActorClass:
         return bool(await call_method(self[key], DELETE_METHOD))
 
     async def messages(self, *, failed: bool = False) -> AsyncIterator[MessageInfo]:
-        """Yield the messages and alarms to this class; with `failed`, only those that have failed."""
+        """Yield the messages and alarms to this class; with `failed`, only the failed and failing ones."""
         after = ""
         while True:
             page = await self._connection.request(lambda actors: actors.messages(name=self.name, after=after))
             for each in page.messages:
-                if each.has_failed or not failed:
+                if each.has_failed or each.is_failing or not failed:
                     yield MessageInfo(
                         id=each.id,
                         key=each.key,
@@ -325,16 +329,18 @@ class ActorClass:
                         attempts=each.attempts,
                         error=each.error,
                         has_failed=each.has_failed,
+                        is_failing=each.is_failing,
+                        arguments=each.arguments,
                     )
             if not (after := page.next):
                 return
 
     async def retry(self, *ids: str) -> int:
-        """Give failed messages five new attempts, by default all of them. Return how many there were."""
+        """Retry failed or failing messages at once, by default all of them. Return how many there were."""
         return await self._settle(ids or [each.id async for each in self.messages(failed=True)], retry=True)
 
     async def discard(self, *ids: str) -> int:
-        """Delete these failed messages, and return how many there were."""
+        """Delete these messages if their methods have failed, and return how many there were."""
         return await self._settle(ids, retry=False)
 
     async def _settle(self, ids: Collection[str], *, retry: bool) -> int:

@@ -72,7 +72,7 @@ interface Actors {
   # Return one page of the pending and failed messages to a class.
 
   settle @7 (name :Text, id :Text, retry :Bool) -> (found :Bool);
-  # Give a failed message new attempts, or else delete it.
+  # Retry a message whose method has failed, or else delete it.
 
   report @8 (account :Text, name :Text) -> (json :Text);
   # This node's numbers for each class (`wetware/durable_actors/node/reports.py`), or details of the one with
@@ -94,6 +94,9 @@ interface Actors {
     attempts @6 :UInt32;
     error @7 :Text;
     hasFailed @8 :Bool;
+    isFailing @9 :Bool;
+    arguments @10 :Text;
+    # For a person to read.
   }
 }
 
@@ -108,7 +111,7 @@ interface Turns {
   # What a process of a class offers to its node. It has no state between two calls.
 
   run @0 (key :Text, state :Data, lastEvent :UInt64, method :Text, arguments :Data, idempotencyKey :Text,
-          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool)
+          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool)
     -> (reply :Reply, state :Data, isDeleted :Bool, keptEvents :Int64 = -1, events :List(Data),
         messages :List(Outgoing), cancelled :List(Text));
   # Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged

@@ -96,7 +96,7 @@ class Actors_Key(_rt.StructReader, size=(2, 1), id=0xc302f99b95b7ab28):
 class Actors_Key_Builder(Actors_Key, _rt.StructBuilder): __slots__ = ()
 class Actors_Key_Promise(_rt.PendingCall[Actors_Key]): __slots__ = ()
 
-class Actors_Message(_rt.StructReader, size=(2, 6), id=0xc08a6610bf1cea7e):
+class Actors_Message(_rt.StructReader, size=(2, 7), id=0xc08a6610bf1cea7e):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Actors_Message_Builder"
     id: _rt.Text = _rt.at(0)
@@ -108,6 +108,8 @@ class Actors_Message(_rt.StructReader, size=(2, 6), id=0xc08a6610bf1cea7e):
     attempts: _rt.UInt32 = _rt.at(2)
     error: _rt.Text = _rt.at(5)
     has_failed: _rt.Bool = _rt.at(96)
+    is_failing: _rt.Bool = _rt.at(97)
+    arguments: _rt.Text = _rt.at(6, doc="""For a person to read.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Actors_Message_Fields]) -> Actors_Message_Builder:
         return _rt.new_message(Actors_Message_Builder, fields)
@@ -335,7 +337,7 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
         ...
     @_rt.method(7)
     def settle(self, **params: _rt.Unpack[Actors_SettleParams_Fields]) -> Actors_SettleResults_Promise:
-        """Give a failed message new attempts, or else delete it."""
+        """Retry a message whose method has failed, or else delete it."""
         ...
     @_rt.method(8)
     def report(self, **params: _rt.Unpack[Actors_ReportParams_Fields]) -> Actors_ReportResults_Promise:
@@ -454,6 +456,7 @@ class Turns_RunParams(_rt.StructReader, size=(2, 5), id=0x8391c0accf564e48):
     has_key: _rt.Bool = _rt.at(64)
     is_read_only: _rt.Bool = _rt.at(65)
     is_detailed: _rt.Bool = _rt.at(66)
+    is_message: _rt.Bool = _rt.at(67)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunParams_Builder:
         return _rt.new_message(Turns_RunParams_Builder, fields)
@@ -499,7 +502,8 @@ class Turns_Server(_rt.Server, client=Turns):
     @_rt.abstractmethod
     async def run(
         self, *, key: str, state: memoryview, last_event: int, method: str, arguments: memoryview,
-        idempotency_key: str, has_key: bool, is_read_only: bool, is_detailed: bool, context: _rt.CallContext,
+        idempotency_key: str, has_key: bool, is_read_only: bool, is_detailed: bool, is_message: bool,
+        context: _rt.CallContext,
     ) -> _rt.Returns[Turns_RunResults, Turns_RunResults_Fields]: ...
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
@@ -522,7 +526,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Actors_Message_Fields = _rt.TypedDict("Actors_Message_Fields", {
         "id": "str", "key": "str", "method": "str", "sender": "str", "label": "str", "due": "float",
-        "attempts": "int", "error": "str", "has_failed": "bool",
+        "attempts": "int", "error": "str", "has_failed": "bool", "is_failing": "bool", "arguments": "str",
     }, total=False)
     Actors_CallParams_Fields = _rt.TypedDict("Actors_CallParams_Fields", {
         "request": "Request | Request_Fields | None",
@@ -578,7 +582,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Turns_RunParams_Fields = _rt.TypedDict("Turns_RunParams_Fields", {
         "key": "str | None", "state": "_rt.Bytes | None", "last_event": "int", "method": "str | None",
         "arguments": "_rt.Bytes | None", "idempotency_key": "str | None", "has_key": "bool",
-        "is_read_only": "bool", "is_detailed": "bool",
+        "is_read_only": "bool", "is_detailed": "bool", "is_message": "bool",
     }, total=False)
     Turns_RunResults_Fields = _rt.TypedDict("Turns_RunResults_Fields", {
         "reply": "Reply | Reply_Fields", "state": "_rt.Bytes", "is_deleted": "bool", "kept_events": "int",

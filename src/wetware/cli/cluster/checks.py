@@ -188,7 +188,7 @@ def _message_problems(report: ClassReport) -> Iterator[tuple[str, str]]:
     if failed := report["failed"]:
         yield (
             f"{pluralize(failed, 'message', 'messages')} to {name} failed",
-            f"ww actor messages --failed {name}, then ww actor retry {name}",
+            f"ww actor messages --failed {name} and ww actor logs {name}, then ww actor retry {name}",
         )
     if report["overdue"] > MAX_MESSAGE_DELAY_SECONDS:
         yield (

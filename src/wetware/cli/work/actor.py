@@ -251,8 +251,8 @@ def _print_line(line: str) -> None:
 
 def _message_row(message: MessageInfo) -> list[str]:
     due = format_timestamp(message.due) if message.due else "now"
-    state = "failed" if message.has_failed else f"due {due}"
-    texts = message.key, message.method, message.sender, message.name
+    state = "failed" if message.has_failed else f"{'failing, ' * message.is_failing}due {due}"
+    texts = message.key, message.method, message.arguments, message.sender, message.name
     return [*map(_one_line, (message.id, *texts, state, str(message.attempts), message.error))]
 
 
@@ -260,7 +260,7 @@ def _message_row(message: MessageInfo) -> list[str]:
     short_help="List the messages and alarms to a class.", epilog="Example: ww actor messages --failed Cart"
 )
 @class_argument
-@click.option("--failed", is_flag=True, help="List only those that have no attempt left.")
+@click.option("--failed", is_flag=True, help="List only those that have failed, or keep failing.")
 @client_options
 @json_option
 def messages(*, name: str, failed: bool, **options: Unpack[ClientOptions]) -> Report:
@@ -270,7 +270,7 @@ def messages(*, name: str, failed: bool, **options: Unpack[ClientOptions]) -> Re
         return [each async for each in found.messages(failed=failed)]
 
     found = _with_class(name, options, fetch)
-    columns = "id", "key", "method", "sender", "name", "state", "attempts", "error"
+    columns = "id", "key", "method", "arguments", "sender", "name", "state", "attempts", "error"
     table = Table("messages", columns, [*map(_message_row, found)])
     return Report(table, {"messages": [*map(asdict, found)]})
 
@@ -282,7 +282,7 @@ def messages(*, name: str, failed: bool, **options: Unpack[ClientOptions]) -> Re
 @client_options
 @json_option
 def retry(*, name: str, ids: tuple[str, ...], discard: bool, **options: Unpack[ClientOptions]) -> Report:
-    """Give the failed messages with these ids new attempts, or all failed messages to CLASS."""
+    """Retry the messages with these ids at once, or all failed and failing messages to CLASS."""
     if discard and not ids:
         raise click.UsageError(f"--discard needs ids: `ww actor messages --failed {name}` lists them")
     count = _with_class(name, options, lambda found: (found.discard if discard else found.retry)(*ids))

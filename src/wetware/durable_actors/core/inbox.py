@@ -2,7 +2,8 @@
 
 It is fed the changes of the messages' records, in the store's order. Invariants:
 
-1. No message is offered before it is due.
+1. No message is offered before it is due. The delay after a failure counts only if this inbox has offered
+   that attempt to the current replicas: others may have new code.
 2. Of the undelayed messages from one key to another, only the oldest that has not failed for good is offered.
    The next one follows when that one's record is gone, so a node that lags cannot change their order.
 3. A key has one delivery at a time, and keys take turns, so a slow key delays no other.
@@ -42,11 +43,13 @@ class Inbox:
     """The messages to one class.
 
     Attributes:
-        failed: the records of the messages that have no attempt left.
+        failed: the records of the messages that have failed, or keep failing.
     """
 
     def __init__(self) -> None:
         self.failed: set[str] = set()
+        self._parked: set[str] = set()
+        self._tried: set[str] = set()  # the records that were offered since the replicas have changed
         self._letters: dict[str, Letter] = {}
         self._lanes: dict[tuple[str, str], list[tuple[int, int, str]]] = {}  # by sender and key, in order
         self._timers: list[tuple[float, str]] = []  # in order
@@ -57,7 +60,7 @@ class Inbox:
         self._put_off: dict[str, float] = {}  # by record: its first retry, or each would reset its age
 
     def __len__(self) -> int:
-        return len(self._letters) + len(self.failed)
+        return len(self._letters) + len(self._parked)
 
     @property
     def next_due(self) -> float:
@@ -71,10 +74,13 @@ class Inbox:
         return max(now - min(times), 0.0)
 
     def put(self, letter: Letter, now: float) -> None:
-        """Add a message whose record this inbox does not have."""
+        """Add a message, or replace it because its record was rewritten."""
+        self._take_out(letter.record, now)
         message = letter.message
-        if message.has_failed:
+        if message.needs_attention:
             self.failed.add(letter.record)
+        if message.has_failed:
+            self._parked.add(letter.record)
             return
         self._letters[letter.record] = letter
         if not message.is_delayed:
@@ -84,11 +90,16 @@ class Inbox:
                 return
             if len(lane) > 1:  # its record was rewritten, or the messages are being loaded
                 self._unschedule(self._letters[lane[1][2]])
-        self._schedule(letter.record, message.due or now)
+        self._schedule_when_due(letter, now)
 
     def remove(self, record: str, now: float) -> None:
-        """Remove a message, because its record was deleted or is being replaced."""
+        """Remove a message, because its record was deleted, or now names another class."""
+        self._tried.discard(record)
+        self._take_out(record, now)
+
+    def _take_out(self, record: str, now: float) -> None:
         self.failed.discard(record)
+        self._parked.discard(record)
         self._put_off.pop(record, None)
         if (letter := self._letters.pop(record, None)) is None:
             return
@@ -102,11 +113,15 @@ class Inbox:
         if not lane:
             del self._lanes[message.sender, message.key]
         elif index == 0:
-            following = self._letters[lane[0][2]]
-            self._schedule(following.record, following.message.due or now)
+            self._schedule_when_due(self._letters[lane[0][2]], now)
 
-    def on_owners_changed(self) -> None:
-        """Consider the keys again that were another node's."""
+    def on_owners_changed(self, now: float) -> None:
+        """Consider the keys again that were another node's, and retry at once what has failed."""
+        waiting = sorted(self._tried & self._timer_of.keys())
+        self._tried.clear()
+        for record in waiting:
+            self._unschedule(self._letters[record])
+            self._schedule_when_due(self._letters[record], now)
         self._keys_in_turn = dict.fromkeys(self._due)
 
     def on_clock_set_back(self, now: float) -> None:
@@ -114,7 +129,7 @@ class Inbox:
         for record in [*self._timer_of, *(record for due in self._due.values() for record in due)]:
             letter = self._letters[record]
             self._unschedule(letter)
-            self._schedule(record, letter.message.due or now)
+            self._schedule_when_due(letter, now)
 
     def take(self, now: float, is_mine: Callable[[str], bool]) -> Letter | None:
         """Return a message to deliver now. The caller must then call `finish`."""
@@ -132,6 +147,7 @@ class Inbox:
                 letter = self._letters[next(iter(self._due[key]))]
                 self._unschedule(letter)
                 self._busy.add(key)
+                self._tried.add(letter.record)
                 return letter
         return None
 
@@ -146,6 +162,10 @@ class Inbox:
             self._unschedule(letter)
             self._schedule(letter.record, retry_at)
             self._put_off.setdefault(letter.record, retry_at)
+
+    def _schedule_when_due(self, letter: Letter, now: float) -> None:
+        is_stale = letter.message.attempts and letter.record not in self._tried  # invariant 1
+        self._schedule(letter.record, now if is_stale else letter.message.due or now)
 
     def _schedule(self, record: str, due: float) -> None:
         self._timer_of[record] = due

@@ -30,6 +30,7 @@ from wetware.work.core.records import Record
 
 __all__ = [
     "ACTOR_PREFIX",
+    "FAILING_ATTEMPTS",
     "MAIL_PREFIX",
     "ClassKeys",
     "ClassRecord",
@@ -46,6 +47,8 @@ _Header = TypeVar("_Header", bound=Record)
 
 ACTOR_PREFIX: Final = "actor/"
 MAIL_PREFIX: Final = "actor-mail/"
+FAILING_ATTEMPTS: Final = 5
+"""After so many, a message is reported, and an error that its class lists is final."""
 _CLASS_NAME: Final = re.compile(r"\w[\w.-]{0,63}")
 
 
@@ -130,7 +133,7 @@ class Message(Record):
         is_delayed: whether it is an alarm, which no other message waits for.
         due: its earliest start, in seconds since the epoch.
         attempts, error: how often its method has failed, and the latest error.
-        has_failed: whether it has no attempt left.
+        has_failed: whether it is parked: it is not retried, and holds no successor.
     """
 
     name: str = ""
@@ -146,6 +149,11 @@ class Message(Record):
     attempts: int = 0
     error: str = ""
     has_failed: bool = False
+
+    @property
+    def needs_attention(self) -> bool:
+        """Whether it has failed, or keeps failing."""
+        return self.has_failed or self.attempts >= FAILING_ATTEMPTS
 
     @property
     def run(self) -> str:

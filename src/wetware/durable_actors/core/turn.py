@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.backoff import exponential_delay
 from wetware.base.guest_protocol.turns import MAX_EFFECTS, MAX_STATE_BYTES
 from wetware.durable_actors.core.records import (
+    FAILING_ATTEMPTS,
     ClassKeys,
     ClassRecord,
     Head,
@@ -36,7 +37,8 @@ from wetware.durable_actors.core.records import (
     split,
 )
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
-from wetware.work.core.retries import FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS
+from wetware.work.core.failure_cause import failure_cause
+from wetware.work.core.retries import FIRST_RETRY_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -65,7 +67,8 @@ MAX_TURN_SECONDS: Final = 300
 _MAX_AGE_SECONDS: Final = RECEIPT_SECONDS - MAX_TURN_SECONDS - 60
 """An older first attempt gets a new stamp. Its receipt could otherwise expire before its turn has ended."""
 _MAX_LEAD_SECONDS: Final = 60
-MAX_MESSAGE_ATTEMPTS: Final = 5
+MAX_RETRY_SECONDS: Final = 60.0
+"""The longest delay between a message's attempts, and so between the end of an outage and its delivery."""
 _MAX_STORED_ERROR_LENGTH: Final = 1000
 _MAX_PAYLOAD_BYTES: Final = MAX_TRANSACTION_BYTES - (16 << 10)
 _EFFECT_OVERHEAD_BYTES: Final = 4096
@@ -137,6 +140,11 @@ class Reply(NamedTuple):
     raised: str = ""
     message: str = ""
     traceback: str = ""
+
+    @property
+    def is_listed_error(self) -> bool:
+        """Whether the class lists the exception in `errors`. Only such a one has its fields in `result`."""
+        return bool(self.raised and self.result)
 
 
 class Status(enum.IntEnum):
@@ -378,13 +386,16 @@ def _receipt_for(request: Request, reply: Reply) -> bytes:
 
 def _after_failure(message: Message, version: int, reply: Reply, now: float) -> Message:
     error = reply.message if reply.message.startswith(reply.raised) else f"{reply.raised}: {reply.message}"
+    if reply.is_listed_error:  # `raised` is only its built-in base
+        error = failure_cause(reply.traceback, max_length=_MAX_STORED_ERROR_LENGTH) or error
     return replace(
         message,
         first_version=message.sent_at(version),
         attempts=message.attempts + 1,
         error=error[:_MAX_STORED_ERROR_LENGTH],
         due=now + exponential_delay(message.attempts, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS),
-        has_failed=message.attempts + 1 >= MAX_MESSAGE_ATTEMPTS,
+        # Any other error may be an outage, after which the message must still run before its successors.
+        has_failed=reply.is_listed_error and message.attempts + 1 >= FAILING_ATTEMPTS,
     )
 
 

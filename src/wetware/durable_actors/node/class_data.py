@@ -10,6 +10,7 @@ import contextlib
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from wetware.durable_actors.core.call_text import describe_arguments
 from wetware.durable_actors.core.records import ACTOR_PREFIX, ClassRecord, Head, Message, joined, split
 from wetware.durable_actors.core.turn import Writes
 from wetware.durable_actors.node.class_host import not_registered
@@ -18,10 +19,11 @@ from wetware.kv.core.transaction import MAX_PAGE_ITEMS, CompactedError, Space
 from wetware.work.core.records import ignoring_damage
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Mapping
 
     from wetware.durable_actors.core.records import ClassKeys
     from wetware.durable_actors.node.account_records import AccountRecords
+    from wetware.kv.core.transaction import Item
     from wetware.schema.actors_capnp import Actors_Key_Fields, Actors_Message_Fields
 
 __all__ = ["ClassData", "class_names", "message_fields"]
@@ -42,7 +44,7 @@ async def class_names(records: AccountRecords) -> list[str]:
     return names
 
 
-def message_fields(message_id: str, message: Message) -> Actors_Message_Fields:
+def message_fields(message_id: str, message: Message, arguments: bytes) -> Actors_Message_Fields:
     """Return a message as listings describe it."""
     return {
         "id": message_id,
@@ -54,6 +56,8 @@ def message_fields(message_id: str, message: Message) -> Actors_Message_Fields:
         "attempts": message.attempts,
         "error": message.error,
         "has_failed": message.has_failed,
+        "is_failing": message.needs_attention and not message.has_failed,
+        "arguments": describe_arguments(arguments),
     }
 
 
@@ -162,7 +166,7 @@ class ClassData:
         mail = self._keys.mail
         items, more = await self._records.page(mail, after and mail + after)
         listed: list[Actors_Message_Fields] = [
-            message_fields(record.removeprefix(mail), message)
+            message_fields(record.removeprefix(mail), message, item.value.partition(b"\n")[2])
             for record, item in items.items()
             if (message := self._own_message(item.value)) is not None
         ]
@@ -171,17 +175,22 @@ class ClassData:
         return listed, next(reversed(items)).removeprefix(mail) if more else ""
 
     async def settle(self, message_id: str, *, retry: bool) -> bool:
-        """Retry or delete a failed message, and return whether there was one."""
+        """Retry or delete a message whose method has failed, and return whether there was one."""
         record = self._keys.mail + message_id
-        item = (await self._records.get([record]))[0].get(record)
-        if item is None or (message := self._own_message(item.value)) is None or not message.has_failed:
-            return False
-        renewed = joined(
-            replace(message, attempts=0, due=0.0, has_failed=False), split(Message, item.value)[1]
-        )
-        expect = {record: item.version}
-        writes = Writes(expect, {record: renewed}) if retry else Writes(expect, {}, [record])
-        return await self._records.commit(writes) is None
+        found: Mapping[str, Item] | None = (await self._records.get([record]))[0]
+        while found is not None:  # a further attempt may fail meanwhile
+            item = found.get(record)
+            message = None if item is None else self._own_message(item.value)
+            if item is None or message is None or not (message.attempts or message.has_failed):
+                return False
+            renewed = joined(
+                replace(message, attempts=0, due=0.0, has_failed=False), split(Message, item.value)[1]
+            )
+            expect = {record: item.version}
+            found = await self._records.commit(
+                Writes(expect, {record: renewed}) if retry else Writes(expect, {}, [record])
+            )
+        return True
 
     def _own_message(self, content: bytes) -> Message | None:
         with ignoring_damage():

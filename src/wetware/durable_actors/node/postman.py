@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.durable_actors.core.inbox import Inbox, Letter
 from wetware.durable_actors.core.records import MAIL_PREFIX, Message, digest_of, split
-from wetware.durable_actors.core.turn import Origin, Request
+from wetware.durable_actors.core.turn import MAX_RETRY_SECONDS, Origin, Request
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
 from wetware.kv.core.transaction import CompactedError
 from wetware.work.core.call_keys import WorkClaim
@@ -70,12 +70,12 @@ class Postman:
         self._wakeup = asyncio.Event()
         self._deliveries: set[asyncio.Task[None]] = set()
         self._delivering = Counter[tuple[str, str]]()
-        self._refusals: dict[tuple[str, str], str] = {}
+        self._warnings: dict[tuple[str, str], float] = {}  # by class: the time of the latest
 
     def on_owners_changed(self, keys: ClassKeys) -> None:
         """Look again for the messages of a class that are this node's."""
         if (inbox := self.inboxes.get(keys)) is not None:
-            inbox.on_owners_changed()
+            inbox.on_owners_changed(self._now() or 0.0)
             self._wakeup.set()
 
     async def run(self) -> None:
@@ -126,19 +126,14 @@ class Postman:
 
     def _apply(self, record: str, value: bytes | None, version: int) -> None:
         now = self._now() or 0.0
-        if (receiver := self._receivers.pop(record, None)) is not None:
-            self.inboxes[receiver].remove(record, now)
-            if not self.inboxes[receiver] and not self._delivering[receiver]:
-                del self.inboxes[receiver]
-        if value is None:
-            return
-        try:
-            message, _ = split(Message, value)
-        except LocalError as error:
-            _log.warning("this node cannot deliver the message %s: %s", record, error)
-            return
-        receiver = self._receivers[record] = record.split("/")[1], message.name
-        self.inboxes.setdefault(receiver, Inbox()).put(Letter(record, version, message), now)
+        former = self._receivers.pop(record, None)
+        if value is not None and (message := _readable_message(record, value)) is not None:
+            receiver = self._receivers[record] = record.split("/")[1], message.name
+            self.inboxes.setdefault(receiver, Inbox()).put(Letter(record, version, message), now)
+        if former is not None and former != self._receivers.get(record):
+            self.inboxes[former].remove(record, now)
+            if not self.inboxes[former] and not self._delivering[former]:
+                del self.inboxes[former]
 
     # --- delivering
     async def _dispatch(self) -> None:
@@ -177,21 +172,37 @@ class Postman:
         try:
             items, revision = await host.records.get([letter.record])
             if (item := items.get(letter.record)) is not None and item.version == letter.version:
-                await host.call(_request_for(letter, item.value, revision))
-            self._refusals.pop(host.keys, None)
+                reply = (await host.call(_request_for(letter, item.value, revision))).reply
+                if reply.raised and not reply.traceback:  # its process may not have lived to log it
+                    self._warn(host.keys, f"{letter.message.method} has failed: {reply.message!r:.500}")
+                    return
+            self._warnings.pop(host.keys, None)
         except BrokenError, ClosedError:
             pass
         except WetwareError as error:
             delay = REFUSED_RETRY_SECONDS
-            if host.keys not in self._refusals:
-                _log.warning("messages to %s of the account %s have to wait: %s", *reversed(host.keys), error)
-            self._refusals[host.keys] = str(error)
+            self._warn(host.keys, str(error))
         finally:
             self._delivering -= Counter([host.keys])
             inbox.finish(letter, (self._now() or 0.0) + delay)
             if not inbox and not self._delivering[host.keys] and self.inboxes.get(host.keys) is inbox:
                 del self.inboxes[host.keys]
             self._wakeup.set()
+
+    def _warn(self, keys: ClassKeys, cause: str) -> None:
+        """Log one warning for each class and `MAX_RETRY_SECONDS`, however many messages its account sends."""
+        now = asyncio.get_running_loop().time()
+        if now >= self._warnings.get(keys, -math.inf) + MAX_RETRY_SECONDS:
+            self._warnings[keys] = now
+            _log.warning("messages to %s of the account %s have to wait: %s", keys.name, keys.account, cause)
+
+
+def _readable_message(record: str, content: bytes) -> Message | None:
+    try:
+        return split(Message, content)[0]
+    except LocalError as error:
+        _log.warning("this node cannot deliver the message %s: %s", record, error)
+        return None
 
 
 def _request_for(letter: Letter, content: bytes, revision: int) -> Request:

@@ -38,8 +38,8 @@ class ClassReport(TypedDict):
 
     Attributes:
         turns, seconds, waiting, processes: this node's share. `seconds` is the duration of all its turns.
-        messages, failed, overdue: the stored messages, those without an attempt left, and for how many
-            seconds the oldest has been due. They cover the cluster.
+        messages, failed, overdue: the stored messages, those that have failed or keep failing, and for how
+            many seconds the oldest has been due. They cover the cluster.
         keys, has_more_keys, failed_messages: the first ones, if the report is for this class alone.
     """
 
@@ -127,8 +127,8 @@ async def _add_details(report: ClassReport, hosts: Hosts, inbox: Inbox) -> None:
         report["has_more_keys"] = bool(following)
     for record, item in sorted(found.items()):
         with ignoring_damage():
-            message, _ = split(Message, item.value)
-            report["failed_messages"].append(message_fields(record.removeprefix(keys.mail), message))
+            fields = message_fields(record.removeprefix(keys.mail), *split(Message, item.value))
+            report["failed_messages"].append(fields)
 
 
 def _total(parts: Iterable[ClassStats]) -> ClassStats:
@@ -165,7 +165,7 @@ class ActorMetrics:
                 "actor_waiting_calls", "Calls that wait for a turn.", sum(host.waiting for host in classes)
             ),
             Metric("actor_processes", "Processes that run turns.", sum(map(_count_processes, classes))),
-            Metric("actor_failed_messages", "Messages in the cluster that have no attempt left.", failed),
+            Metric("actor_failed_messages", "Messages in the cluster that failed or keep failing.", failed),
             Metric(
                 "actor_oldest_due_message_age_seconds", "Wait of the cluster's oldest due message.", overdue
             ),

@@ -176,6 +176,7 @@ class TurnProcess:
                     has_key=request.has_key,
                     is_read_only=is_read_only,
                     is_detailed=request.is_detailed,
+                    is_message=request.message is not None,
                 )
             outcome = self._outcome_of(results)
         except TimeoutError:

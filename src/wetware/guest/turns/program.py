@@ -119,13 +119,18 @@ class _TurnServer(Turns_Server):
         has_key: bool,
         is_read_only: bool,
         is_detailed: bool,
+        is_message: bool,
         context: object,  # noqa: ARG002 - the schema's
     ) -> Turns_RunResults_Fields:
         turn = Effects(key, method, last_event, is_read_only=is_read_only)
         call = _Call(bytes(state), bytes(arguments), idempotency_key, has_key, is_detailed)
         try:
             # Its own task has its own context variables, and can use `asyncio.timeout` from its first line.
-            return await asyncio.create_task(self._outcome(turn, call))
+            results = await asyncio.create_task(self._outcome(turn, call))
+            if is_message and (reply := results["reply"]).get("raised"):  # no caller gets this error
+                cause = reply.get("traceback") or f"{reply['raised']}: {reply['message']}"
+                _warn(f"the message {self._kind.__name__}[{key!r}].{method} has failed:\n{cause.rstrip()}")
+            return results
         finally:
             turn.has_ended = True
             flush_output()
