@@ -308,6 +308,8 @@ def probes(bob, ada):
         add("Actors.events", REFUSED, lambda n=name: actors.events(name=n, key=MARK, after=-1))
         add("Actors.keys", REFUSED, lambda n=name: actors.keys(name=n))
         add("Actors.messages", REFUSED, lambda n=name: actors.messages(name=n))
+    for receipt in f"Cart/held/{'0' * 32}", f"../{ada.id}/Cart/held/{'0' * 32}", f"../{ada.id}/Cart/class":
+        add("Actors.release", BLIND, lambda r=receipt: actors.release(receipts=r))
     add("Actors.names", lambda r: not r.names, actors.names)
     for message in ("1", f"../{ada.id}/1"):
         add("Actors.settle", lambda r: not r.found, lambda m=message: actors.settle(name="Cart", id=m))
@@ -370,6 +372,7 @@ async def create_objects(cluster, ada, tmp_path):
         keys.record: ClassRecord().content(),
         keys.head(MARK): joined(Head(last=1), MARK.encode()),
         keys.event(MARK, 1): MARK.encode(),
+        keys.held + "0" * 32: MARK.encode(),
         keys.mail + "1": joined(Message(name="Cart", key=MARK, has_failed=True)),
     }
     await actor_records(cluster, ada).commit(Writes({}, actor))

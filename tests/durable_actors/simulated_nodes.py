@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from simulated_ledger import LISTED_FIELDS, Intent
 from simulated_store import SimulatedStore
 
-from wetware.durable_actors.caller import Caller
+from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core.records import ClassKeys
 from wetware.durable_actors.core.turn import (
     MAX_TURN_SECONDS,
@@ -125,6 +125,11 @@ class Methods:
         return 1
 
     async def run(self, turn):
+        calls = TurnCalls(ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, self._node.caller))
+        calls.set_turn(turn)
+        return calls.with_awaited(await self._run(turn, calls))
+
+    async def _run(self, turn, calls):
         request, seen, is_read_only = turn
         world = self._world
         chance = self._chance
@@ -136,7 +141,7 @@ class Methods:
         if request.origin.depth < 2 and chance.random() < 0.15:
             try:
                 async with asyncio.timeout(MAX_TURN_SECONDS):
-                    await self._await_another_key(turn)
+                    await self._await_another_key(turn, calls)
             except TimeoutError:
                 return failure("too slow", "TimeoutError")
         await self._node.unfrozen.wait()
@@ -176,17 +181,15 @@ class Methods:
             messages.append(Outgoing(KEYS.name, key, method, name.encode(), delay, label))
         return messages
 
-    async def _await_another_key(self, turn):
+    async def _await_another_key(self, turn, calls):
         world = self._world
         name = f"{turn.request.arguments.decode()}/awaited"
         key = world.key_of.setdefault(name, self._chance.choice(world.keys))
-        calls = TurnCalls(ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, self._node.caller))
-        calls.set_turn(turn)
         origin, stamp = calls._origin()
         call_id = calls.next_key(key, "write", b"")
         request = Request(KEYS.name, key, "write", name.encode(), call_id, stamp, origin=origin)
         try:
-            reply = await self._node.caller.call(request)
+            reply = await calls._running_attempt().call(request, self._node.caller, OUTAGE_SECONDS)
         except WetwareError as error:
             world.on_lost_call(request, error)
         else:
@@ -233,6 +236,9 @@ class Network:
         world.ledger.counts[response.status.name] += 1
         return response
 
+    def release(self, receipts, _size):
+        self._world.release(KEYS.account, receipts)
+
     async def _deliver(self, node, request, delay):
         await asyncio.sleep(delay)
         await node.unfrozen.wait()
@@ -270,7 +276,7 @@ class SimulatedNode:
         records = AccountRecords(SimpleNamespace(engine=lambda: self.store), KEYS.account, lambda: None)
         self.host = ObservedHost(KEYS.name, records, Surroundings(name, self.clock, self._locked))
         self.caller = Caller(Network(world, self), self.clock)
-        self.postman = Postman(self.store, {KEYS: self.host}, self.clock)
+        self.postman = Postman(self.store, {KEYS: self.host}, self.clock, world.release)
         self.delivering = world.spawn(self.postman.run())
 
     def clock(self):

@@ -11,7 +11,7 @@ from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode
 from simulated_store import SimulatedStore
 
 from wetware.durable_actors.caller import Caller
-from wetware.durable_actors.core.records import ClassRecord, Receipt, digest_of, split
+from wetware.durable_actors.core.records import ClassRecord, Receipt, account_prefix, digest_of, split
 from wetware.durable_actors.core.turn import DELETE_METHOD, RECEIPT_SECONDS, Origin, Request
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Lease, Transaction
@@ -113,6 +113,12 @@ class World:
         puts = {RESERVED_PREFIX + key: value for key, value in put.items()}
         deletes = tuple(RESERVED_PREFIX + key for key in delete)
         return self.store.keyspace.commit(Transaction({}, puts, deletes)).revision
+
+    def release(self, account, receipts):
+        """Delete receipts at once, which is the hardest case."""
+        for each in receipts:
+            self.ledger.counts["released " + each.split("/")[1]] += 1
+        self.write({}, [account_prefix(account) + each for each in receipts])
 
     # --- the whole history
     async def run(self):

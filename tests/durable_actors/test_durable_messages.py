@@ -12,6 +12,7 @@ from waiting import until
 import wetware
 from wetware.durable_actors.core import turn
 from wetware.durable_actors.node import postman
+from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.errors import LocalError
 from wetware.guest import granted, keyed
 from wetware.kv.core import keyspace
@@ -351,9 +352,11 @@ async def test_stream_ends_with_an_error_instead_of_a_gap(node):
 
 
 async def test_trimmed_events_and_old_receipts_leave_the_store(node, monkeypatch):
+    monkeypatch.setattr(SpentReceipts, "add", lambda *_: None)  # as if the caller had exited
     boxes = await node.actors.register(Box)
     for _ in range(3):
-        await boxes["a"].say([*range(50)], keep=1)
+        await boxes["a"].say([*range(50)])
+    await boxes["a"].say([], keep=1)
     await boxes["b"].say([1])
     await boxes["b"].forget()
     await boxes["c"].put(1)
@@ -365,7 +368,7 @@ async def test_trimmed_events_and_old_receipts_leave_the_store(node, monkeypatch
         await hosts.sweep(host, held=True)
         return [key.split("/")[3] for key in (await host.records.page("actor"))[0]]
 
-    assert await kinds() == ["class", "event", "key", "key", *["receipt"] * 7]
+    assert await kinds() == ["class", "event", "key", "key", *["receipt"] * 8]
     monkeypatch.setattr(hosts, "_trusted_time", lambda: time.time() + turn.RECEIPT_SECONDS + 2)
     assert await kinds() == ["class", "event", "key", "key"]
     assert await boxes["a"].say([1]) == [151]  # although its stamp may be one that was swept

@@ -16,12 +16,14 @@ from dataclasses import replace
 import pytest
 from simulated_world import RANDOM_FAULTS, simulate
 
+from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core import routing, turn
 from wetware.durable_actors.core.records import Message
 from wetware.durable_actors.node import class_host, sweeper
 
 pytestmark = [pytest.mark.interpreted, pytest.mark.search]
 MAX_SEEDS_TO_FIND_A_VIOLATION = 400
+RESPONSE_TO = Caller.response_to
 
 
 @pytest.mark.seeds(range(2000), quick=12)
@@ -44,7 +46,7 @@ def test_histories_reach_every_fault_and_outcome():
     expected = {*RANDOM_FAULTS, *(status.name for status in turn.Status)}
     expected |= {"kill", "freeze", "confuse", "fill", "set_clock", "update", "scale", "lock", "LimitError"}
     expected |= {"void message", "failed message", "cancelled message", "event", "trimmed stream"}
-    expected |= {"message that has outlasted an outage"}
+    expected |= {"message that has outlasted an outage", "released receipt", "released held"}
     expected |= {f"awaited call: {each}" for each in ("ok", "RuntimeError", "TimeoutError")}
     assert expected - counts.keys() == set()
 
@@ -76,6 +78,12 @@ def error_receipt_with(**fields):
     return turn, "_receipt_for", receipt_for
 
 
+async def releasing_any_receipt(caller, request, *_):
+    response = await RESPONSE_TO(caller, request, OUTAGE_SECONDS)
+    receipt = f"{request.name}/receipt/{request.stamp:020}-{request.id}"
+    return response._replace(receipts=(*response.receipts, receipt))
+
+
 async def never_repeats(*_):
     return False
 
@@ -87,6 +95,7 @@ REMOVED_SAFEGUARDS = {
     "an error stops earlier attempts": (error_receipt_with(attempt=0), {1, 2}),
     "an error lets later runs pass": (error_receipt_with(epoch=1 << 60), {2}),
     "swept": ((sweeper, "replace", lambda record, swept: replace(record)), {1, 2}),
+    "a repeated call keeps its receipt": ((Caller, "response_to", releasing_any_receipt), {1, 2}),
     "a job's claim": (without_expectation("work/"), {2}),
     "a message's claim": (without_expectation("actor-mail/"), {2, 4}),
     "held receipts last": ((sweeper, "_can_repeat", never_repeats), {2}),

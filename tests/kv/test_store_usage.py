@@ -8,6 +8,7 @@ from wetware.cluster.core.policy import AccountLimits, Grant
 from wetware.errors import LimitError, RemoteError
 from wetware.kv import Store
 from wetware.kv.server import StoreService
+from wetware.kv.usage import STALE_SCAN_SECONDS
 
 LIMIT_BYTES = 10_000
 
@@ -81,6 +82,22 @@ async def test_key_no_longer_counts_toward_the_limit_after_another_account_overw
     await ada.put("d", b"x" * 5000)
     with pytest.raises(LimitError):
         await ada.put("e", b"x" * 3000)
+
+
+async def test_refusals_share_one_scan_for_overwritten_keys(services, monkeypatch):
+    ada, bert = granted(services[0], "ada"), Store(services[0].handle())
+    await ada.put("a", b"x" * 9000)
+    with pytest.raises(LimitError):
+        await ada.put("b", b"x" * 9000)
+    await bert.delete("a")
+    usage = services[0].usage("ada")
+    with monkeypatch.context() as patch:
+        patch.setattr(usage, "_next_scan_at", usage._next_scan_at + 1e6)
+        patch.setattr(usage, "_engine", None)  # a refusal makes no request
+        with pytest.raises(LimitError):
+            await ada.put("b", b"x" * 9000)
+    usage._next_scan_at -= STALE_SCAN_SECONDS
+    await ada.put("b", b"x" * 9000)
 
 
 async def test_key_no_longer_counts_toward_the_limit_after_its_lease_ends(services):

@@ -5,7 +5,9 @@ Invariants:
 1. All attempts of a call have one id, and each says whether an earlier one may have run (`core/turn.py`).
    The id changes only if none has.
 2. An error that is not an `OutcomeUnknownError` means that the call has changed nothing in its key.
-3. A stream yields consecutive events, whichever nodes serve it.
+3. A receipt is released only once no attempt can need it: the reply has arrived, no other attempt may have
+   run, and no other run of the caller can make the call.
+4. A stream yields consecutive events, whichever nodes serve it.
 
 Tests: `tests/durable_actors/test_durable_simulation.py`.
 """
@@ -47,6 +49,9 @@ class Transport(Protocol):
 
     async def send(self, next_attempt: Callable[[], Request]) -> Response:
         """Send what `next_attempt` returns. It may be called again to fail over to another node."""
+
+    def release(self, receipts: Sequence[str], size: int) -> None:
+        """Have the `Response.receipts` of a reply with so many bytes deleted, in the background."""
 
     async def read_events(
         self, name: str, key: str, after: int, *, wait: bool
@@ -119,6 +124,13 @@ class Caller:
             BrokenError: no node has run it within `outage_seconds`.
             LimitError: the store or the account's quota is full, or no process can start.
         """
+        response = await self.response_to(request, outage_seconds)
+        if response.receipts and not request.is_durable:
+            self._transport.release(response.receipts, len(response.reply.result))
+        return response.reply
+
+    async def response_to(self, request: Request, outage_seconds: float) -> Response:
+        """Like `call`, but leave the receipts to a caller that knows when it can no longer run again."""
         attempts = _Attempts(request)
         outage = None
         loop = asyncio.get_running_loop()
@@ -133,7 +145,9 @@ class Caller:
                     raise attempts.error(error) from None
                 raise
             if response.status is Status.DONE:
-                return response.reply
+                # An earlier attempt may arrive at any time. Only the end of a claim would stop it.
+                is_open = attempts.latest.is_repeated and request.origin.claim is None
+                return response._replace(receipts=()) if is_open else response
             if response.status in (Status.NOT_RUN, Status.RENEW):
                 attempts.may_have_run = is_open or attempts.latest.is_repeated
             if response.status is Status.RENEW and not attempts.may_have_run:

@@ -22,6 +22,7 @@ from wetware.durable_actors.core.turn import DELETE_METHOD, MAX_TURN_SECONDS, Re
 from wetware.durable_actors.deployment import ClassSettings, Deployment, ServiceDeployer
 from wetware.durable_actors.granted import ActorGrant, GrantedActor
 from wetware.durable_actors.handle import DurableActor, call_method
+from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.durable_actors.wire import read_response, request_fields
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema import actors_capnp as wire
@@ -120,11 +121,24 @@ class _Connection:
         self._requester = requester
         current = asyncio._get_running_loop()  # noqa: SLF001 - documented
         self._find_loop = loop or (lambda: current)
+        self._spent = SpentReceipts(
+            lambda batch: self.request(lambda actors: actors.release(receipts=" ".join(batch)))
+        )
+
+    def _other_loop(self) -> asyncio.AbstractEventLoop | None:
+        loop = self._find_loop()
+        is_other = loop is not None and loop is not asyncio.get_running_loop() and loop.is_running()
+        return loop if is_other else None
+
+    def release(self, receipts: Sequence[str], size: int) -> None:
+        if (loop := self._other_loop()) is None:
+            self._spent.add(receipts, size)
+        else:
+            loop.call_soon_threadsafe(self._spent.add, receipts, size)
 
     async def request(self, ask: Callable[[wire.Actors], Awaitable[T]]) -> T:
         """Send a request, on the client's event loop. A `Sandbox` calls its capabilities from another."""
-        loop = self._find_loop()
-        if loop is not None and loop is not asyncio.get_running_loop() and loop.is_running():
+        if (loop := self._other_loop()) is not None:
             return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self.request(ask), loop))
         try:
             return await self._requester(ask)

@@ -229,4 +229,4 @@ class DurableActorsExtension(Extension):
         if embedded is not None:
             await embedded.close()
         if hosts is not None:
-            hosts.router.close()
+            hosts.close()

@@ -37,10 +37,11 @@ from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.open_streams import OpenStreams
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 
     from wetware.capnp.wire.message_reader import Sender
     from wetware.durable_actors.caller import Caller
+    from wetware.durable_actors.node.attempt import Attempt
     from wetware.schema.host_object_capnp import HostObject_CallResults_Fields as ReplyFields
     from wetware.spawn.calls.object_server import ExportedObject
     from wetware.work.node.call_numbers import CallNumbers
@@ -99,10 +100,12 @@ class DurableCalls(NamedTuple):
     Attributes:
         numbers: gives each call the id that it has in every run.
         origin: returns the calls' origin and stamp. It raises `LocalError` if the caller is not running.
+        attempt: returns the caller's current run; None for a function, whose journal follows its calls.
     """
 
     numbers: CallNumbers
     origin: Callable[[], tuple[Origin, int]]
+    attempt: Callable[[], Attempt] | None = None
 
 
 def checked_cursor(after: object) -> int | None:
@@ -185,12 +188,18 @@ class GrantedActor(HostObject_Server):
             return await self._send(request._replace(id=new_call_id(), stamp=self._caller.stamp()))
         origin, stamp = self._durable.origin()
         request = request._replace(origin=origin, stamp=stamp)
-        return await self._durable.numbers.call(
-            method, request.arguments, number, lambda call_id: self._send(request._replace(id=call_id))
-        )
+        attempt = self._durable.attempt and self._durable.attempt()
 
-    async def _send(self, request: Request) -> ReplyFields:
-        reply = await self._caller.call(request, self._outage_seconds)
+        def send(call_id: str) -> Awaitable[ReplyFields]:
+            return self._send(request._replace(id=call_id), attempt)
+
+        return await self._durable.numbers.call(method, request.arguments, number, send)
+
+    async def _send(self, request: Request, attempt: Attempt | None = None) -> ReplyFields:
+        if attempt is None:
+            reply = await self._caller.call(request, self._outage_seconds)
+        else:
+            reply = await attempt.call(request, self._caller, self._outage_seconds)
         return {"result": reply.result, "raised": reply.raised, "message": reply.message}
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.turns import checked_key
 from wetware.durable_actors.core.records import MAIL_PREFIX, checked_class_name
-from wetware.durable_actors.core.turn import Origin, Reply, Request, Response, Status
+from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Origin, Reply, Request, Response, Status
 from wetware.durable_actors.core.turn_queue import MAX_DEPTH
 from wetware.errors import LocalError, RemoteError
 from wetware.spawn.calls.call_errors import MAX_TRACEBACK_LENGTH
@@ -20,9 +20,10 @@ if TYPE_CHECKING:
     from wetware.schema import actors_capnp as wire
 
 __all__ = ["check_method", "origin_fields", "read_origin", "read_reply", "read_request"]
-__all__ += ["read_response", "request_fields", "response_fields"]
+__all__ += ["read_receipts", "read_response", "request_fields", "response_fields"]
 
 _ID_PATTERN: Final = re.compile("[0-9a-f]{32}")
+_RECEIPT_PATTERN: Final = re.compile(r"[\w.-]{1,64}/(receipt/[0-9]{20}-|held/)[0-9a-f]{32}")
 _MAX_NAME_LENGTH: Final = 80
 _MAX_MESSAGE_LENGTH: Final = 100_000
 _MAX_RUN_LENGTH: Final = 200
@@ -104,9 +105,18 @@ def response_fields(response: Response) -> wire.Response_Fields:
     if response.status is not Status.DONE:
         return {"status": int(response.status), "reason": response.reason, "time": response.time}
     result, raised, message, traceback = response.reply
-    if not raised:
-        return {"reply": {"result": result}}
-    return {"reply": {"result": result, "raised": raised, "message": message, "traceback": traceback}}
+    reply: wire.Reply_Fields = {"result": result}
+    if raised:
+        reply |= {"raised": raised, "message": message, "traceback": traceback}
+    return (
+        {"reply": reply, "receipts": " ".join(response.receipts)} if response.receipts else {"reply": reply}
+    )
+
+
+def read_receipts(sent: str) -> tuple[str, ...]:
+    """Return those of the received names that are receipts, so that no other record can be deleted."""
+    names = sent.split(" ", MAX_SPENT_RECEIPTS)[:MAX_SPENT_RECEIPTS]
+    return tuple(filter(_RECEIPT_PATTERN.fullmatch, names))
 
 
 def read_reply(sent: wire.Reply) -> Reply:
@@ -122,7 +132,7 @@ def read_reply(sent: wire.Reply) -> Reply:
 def read_response(sent: wire.Response) -> Response:
     """Return a received response. Raises `RemoteError`."""
     if not (status := sent.status):
-        return Response(Status.DONE, read_reply(sent.reply))
+        return Response(Status.DONE, read_reply(sent.reply), receipts=read_receipts(sent.receipts))
     if status > max(Status):
         raise RemoteError(f"a node has sent the unknown status {status}: upgrade wetware")
     return Response(Status(status), reason=sent.reason, time=sent.time)

@@ -9,7 +9,7 @@ Invariants:
    watches the records of the limited accounts that write through it.
 2. Concurrent writes through other nodes are not visible yet, so a limit can be exceeded by their size.
 3. A record is valid while its key has the record's version. Before a write is rejected, the records of keys
-   that another account has since overwritten are deleted.
+   that another account has since overwritten are deleted, at most once in `STALE_SCAN_SECONDS`.
 4. Accounts without a limit are not tracked, so their writes have no overhead.
 
 Tests: `tests/kv/test_store_usage.py`.
@@ -18,6 +18,7 @@ Tests: `tests/kv/test_store_usage.py`.
 from __future__ import annotations
 
 import asyncio
+import math
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -41,6 +42,8 @@ __all__ = ["Usage"]
 
 IDLE_SECONDS: Final = 60.0
 """How long an account's records are still watched after its last write."""
+STALE_SCAN_SECONDS: Final = 60.0
+"""A scan compares all of an account's records, on the event loop that all accounts share."""
 _BLOB_RECORD_PREFIX: Final = ".ww/blobs/"
 _RETRY_INTERVAL_SECONDS: Final = 1.0
 
@@ -75,6 +78,7 @@ class Usage:
         self._loaded: asyncio.Future[int] | None = None
         self._following: asyncio.Task[None] | None = None
         self._last_write_at = 0.0
+        self._next_scan_at = -math.inf
 
     def close(self) -> None:
         """Stop watching the account's usage records."""
@@ -170,6 +174,9 @@ class Usage:
 
     async def _delete_stale_records(self) -> None:
         """Delete the usage records of keys that another account has overwritten or deleted."""
+        if self._last_write_at < self._next_scan_at:
+            return
+        self._next_scan_at = self._last_write_at + STALE_SCAN_SECONDS
         left = sorted(self._counted_keys.items())
         while left:
             some, size = dict[str, _CountedKey](), 0

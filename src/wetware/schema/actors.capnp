@@ -45,6 +45,8 @@ struct Response {
   reply @1 :Reply;
   reason @2 :Text;
   time @3 :UInt64;
+  receipts @4 :Text;
+  # Separated by spaces.
 }
 
 interface Actors {
@@ -77,6 +79,9 @@ interface Actors {
   report @8 (account :Text, name :Text) -> (json :Text);
   # This node's numbers for each class (`wetware/durable_actors/node/reports.py`), or details of the one with
   # this name. An operator who has logged in directly sees all accounts, or the given one. Others see their own.
+
+  release @9 (receipts :Text) -> ();
+  # Delete the `Response.receipts` of calls that the caller will not repeat. Idempotent.
 
   struct Key {
     key @0 :Text;

@@ -68,7 +68,7 @@ class Origin_Builder(Origin, _rt.StructBuilder):
     init_holders: _rt.InitList[str] = _rt.init("holders")
 class Origin_Promise(_rt.PendingCall[Origin]): __slots__ = ()
 
-class Response(_rt.StructReader, size=(2, 2), id=0xca89ad4eac657553):
+class Response(_rt.StructReader, size=(2, 3), id=0xca89ad4eac657553):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Response_Builder"
     status: _rt.UInt8 = _rt.at(0, doc="""A `Status` of `turn.py`.""")
@@ -76,6 +76,7 @@ class Response(_rt.StructReader, size=(2, 2), id=0xca89ad4eac657553):
     has_reply = _rt.has("reply")
     reason: _rt.Text = _rt.at(1)
     time: _rt.UInt64 = _rt.at(1)
+    receipts: _rt.Text = _rt.at(2, doc="""Separated by spaces.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Response_Fields]) -> Response_Builder:
         return _rt.new_message(Response_Builder, fields)
@@ -283,6 +284,15 @@ class Actors_ReportResults(_rt.StructReader, size=(0, 1), id=0xc1dc52be85b8d697)
 class Actors_ReportResults_Builder(Actors_ReportResults, _rt.StructBuilder): __slots__ = ()
 class Actors_ReportResults_Promise(_rt.PendingCall[Actors_ReportResults]): __slots__ = ()
 
+class Actors_ReleaseParams(_rt.StructReader, size=(0, 1), id=0xc4cbf83516ae9e57):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Actors_ReleaseParams_Builder"
+    receipts: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Actors_ReleaseParams_Fields]) -> Actors_ReleaseParams_Builder:
+        return _rt.new_message(Actors_ReleaseParams_Builder, fields)
+class Actors_ReleaseParams_Builder(Actors_ReleaseParams, _rt.StructBuilder): __slots__ = ()
+
 class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     """The durable actors of one account. A class's code is a service, so it is deployed through `jobs`."""
     __slots__ = ()
@@ -306,6 +316,8 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     SettleResults: _rt.TypeAlias = "Actors_SettleResults"
     ReportParams: _rt.TypeAlias = "Actors_ReportParams"
     ReportResults: _rt.TypeAlias = "Actors_ReportResults"
+    ReleaseParams: _rt.TypeAlias = "Actors_ReleaseParams"
+    ReleaseResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Actors_Server"
     @_rt.method(0)
     def call(self, **params: _rt.Unpack[Actors_CallParams_Fields]) -> Actors_CallResults_Promise: ...
@@ -345,6 +357,10 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
         this name. An operator who has logged in directly sees all accounts, or the given one. Others see their own.
         """
         ...
+    @_rt.method(9)
+    def release(self, **params: _rt.Unpack[Actors_ReleaseParams_Fields]) -> _rt.Empty_Promise:
+        """Delete the `Response.receipts` of calls that the caller will not repeat. Idempotent."""
+        ...
 class Actors_Server(_rt.Server, client=Actors):
     __slots__ = ()
     @_rt.abstractmethod
@@ -383,6 +399,10 @@ class Actors_Server(_rt.Server, client=Actors):
     async def report(
         self, *, account: str, name: str, context: _rt.CallContext,
     ) -> _rt.Returns[Actors_ReportResults, Actors_ReportResults_Fields]: ...
+    @_rt.abstractmethod
+    async def release(
+        self, *, receipts: str, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class ActorHost_CallParams(_rt.StructReader, size=(0, 2), id=0x92638d98fbdc0a79):
     __slots__ = ()
@@ -519,7 +539,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "holders": "_rt.Iterable[str]", "timeout": "float",
     }, total=False)
     Response_Fields = _rt.TypedDict("Response_Fields", {
-        "status": "int", "reply": "Reply | Reply_Fields", "reason": "str", "time": "int",
+        "status": "int", "reply": "Reply | Reply_Fields", "reason": "str", "time": "int", "receipts": "str",
     }, total=False)
     Actors_Key_Fields = _rt.TypedDict("Actors_Key_Fields", {
         "key": "str", "state_bytes": "int", "events": "int",
@@ -569,6 +589,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "account": "str | None", "name": "str | None",
     }, total=False)
     Actors_ReportResults_Fields = _rt.TypedDict("Actors_ReportResults_Fields", {"json": "str"}, total=False)
+    Actors_ReleaseParams_Fields = _rt.TypedDict("Actors_ReleaseParams_Fields", {
+        "receipts": "str | None",
+    }, total=False)
     ActorHost_CallParams_Fields = _rt.TypedDict("ActorHost_CallParams_Fields", {
         "request": "Request | Request_Fields | None", "origin": "Origin | Origin_Fields | None",
     }, total=False)

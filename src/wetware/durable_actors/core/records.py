@@ -4,7 +4,7 @@
     actor/ACCOUNT/CLASS/key/KEY␀            `Head`, and the state
     actor/ACCOUNT/CLASS/event/HASH/NUMBER   an event of the key with this hash
     actor/ACCOUNT/CLASS/trimmed/KEY         the key has events before its first, which must be deleted
-    actor/ACCOUNT/CLASS/receipt/STAMP-ID    `Receipt`, and the result; it expires some time after STAMP
+    actor/ACCOUNT/CLASS/receipt/STAMP-ID    `Receipt`, and the result; its caller deletes it, or it expires
     actor/ACCOUNT/CLASS/held/ID             the same for a call that stored work or a message may repeat
     actor/ACCOUNT/CLASS/lock/KEY            a former owner still runs a turn; it ends with that node's lease
     actor-mail/ACCOUNT/ID                   `Message`, and the arguments
@@ -37,6 +37,7 @@ __all__ = [
     "Head",
     "Message",
     "Receipt",
+    "account_prefix",
     "checked_class_name",
     "digest_of",
     "joined",
@@ -57,6 +58,11 @@ def checked_class_name(name: object) -> str:
     if type(name) is not str or not _CLASS_NAME.fullmatch(name):
         raise LocalError(f"invalid class name {name!r:.80}: use up to 64 letters, digits, '_', '-' or '.'")
     return name
+
+
+def account_prefix(account: str) -> str:
+    """Return the prefix of the records of an account's classes."""
+    return f"{ACTOR_PREFIX}{account}/"
 
 
 def digest_of(*parts: str | int) -> str:
@@ -178,7 +184,7 @@ class ClassKeys(NamedTuple):
     @property
     def prefix(self) -> str:
         """The prefix of all its records, except for messages."""
-        return f"{ACTOR_PREFIX}{self.account}/{self.name}/"
+        return f"{account_prefix(self.account)}{self.name}/"
 
     @property
     def record(self) -> str:

@@ -10,8 +10,9 @@ depends on these rules alone, and neither on routing nor on clocks:
 3. If another attempt may exist, the turn writes its receipt even if it has failed or changed nothing.
    Otherwise that attempt could commit after the caller has seen this one's reply.
 4. An error's receipt stops only the attempts up to its own, so a later one runs the method again.
-5. A receipt is deleted only when no attempt can commit without it. For most calls, `ClassRecord.swept` has
-   passed their stamp by then. For those of stored work, the claim that each commit expects is gone for good.
+5. A receipt is deleted only when no attempt can commit without it. Usually, its caller has the reply to the
+   only attempt that may have run. Otherwise `ClassRecord.swept` has passed the call's stamp by then, or for a
+   call of stored work, the claim that each commit expects is gone for good.
 
 Tests: `tests/durable_actors/test_durable_simulation.py`.
 """
@@ -32,11 +33,12 @@ from wetware.durable_actors.core.records import (
     Head,
     Message,
     Receipt,
+    account_prefix,
     digest_of,
     joined,
     split,
 )
-from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
+from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
 from wetware.work.core.failure_cause import failure_cause
 from wetware.work.core.retries import FIRST_RETRY_SECONDS
 
@@ -46,15 +48,18 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
     from wetware.work.core.call_keys import WorkClaim
 
-__all__ = ["DELETE_METHOD", "MAX_TURN_SECONDS", "RECEIPT_SECONDS"]
-__all__ += ["Origin", "Outcome", "Outgoing", "Reply", "Request", "Response", "Seen", "Status", "Writes"]
+__all__ = ["DELETE_METHOD", "MAX_RETRY_SECONDS", "MAX_SPENT_RECEIPTS", "MAX_TURN_SECONDS", "RECEIPT_SECONDS"]
+__all__ += ["Awaited", "Origin", "Outcome", "Outgoing", "Reply", "Request", "Response", "Seen", "Status"]
 __all__ += [
+    "Writes",
     "after_sweep",
     "answer_without_running",
     "failure",
+    "frees_space",
     "is_void",
     "keys_to_read",
     "renewal_for",
+    "response_after",
     "within_limits",
     "writes_for",
 ]
@@ -69,7 +74,13 @@ _MAX_AGE_SECONDS: Final = RECEIPT_SECONDS - MAX_TURN_SECONDS - 60
 _MAX_LEAD_SECONDS: Final = 60
 MAX_RETRY_SECONDS: Final = 60.0
 """The longest delay between a message's attempts, and so between the end of an outage and its delivery."""
+MAX_SPENT_RECEIPTS: Final = 1000
+"""In one response. The sweeper finds any others."""
 _MAX_STORED_ERROR_LENGTH: Final = 1000
+_MAX_WRITTEN_KEYS: Final = MAX_TRANSACTION_KEYS // 2
+"""Under a quota, each has a second key for its usage."""
+_MAX_BYTES_OVER_QUOTA: Final = 256
+"""What a turn that frees space may add in its reply and its state."""
 _MAX_PAYLOAD_BYTES: Final = MAX_TRANSACTION_BYTES - (16 << 10)
 _EFFECT_OVERHEAD_BYTES: Final = 4096
 """At most, for the key and the header of a message or an event, and for its record of usage."""
@@ -162,12 +173,18 @@ class Status(enum.IntEnum):
 
 
 class Response(NamedTuple):
-    """The outcome of an attempt. `reason` explains any status but `DONE`, and `time` is for `RENEW`."""
+    """The outcome of an attempt. `reason` explains any status but `DONE`, and `time` is for `RENEW`.
+
+    Attributes:
+        receipts: those of the call and of the calls that its turn has awaited, relative to the account. They
+            are needed for as long as this call can be repeated.
+    """
 
     status: Status
     reply: Reply = Reply()
     reason: str = ""
     time: int = 0
+    receipts: tuple[str, ...] = ()
 
 
 class Outgoing(NamedTuple):
@@ -181,8 +198,22 @@ class Outgoing(NamedTuple):
     label: str = ""
 
 
+class Awaited(NamedTuple):
+    """What the calls that a turn has awaited have done. They stay, even if that turn fails.
+
+    Attributes:
+        receipts: see `Response`.
+    """
+
+    receipts: tuple[str, ...] = ()
+
+    def after_rerun(self) -> Awaited:
+        """Return it for a turn that has run before. The calls of that run may still be on their way."""
+        return self._replace(receipts=())
+
+
 class Outcome(NamedTuple):
-    """The results of `Turns.run`."""
+    """The results of `Turns.run`, and what the node has seen of that run's calls."""
 
     reply: Reply
     state: bytes = b""
@@ -191,6 +222,7 @@ class Outcome(NamedTuple):
     events: Sequence[bytes] = ()
     messages: Sequence[Outgoing] = ()
     cancelled: Sequence[str] = ()
+    awaited: Awaited = Awaited()
 
     @property
     def changes_key(self) -> bool:
@@ -351,9 +383,31 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
         _change_key(request, seen, outcome, put, delete)
         delete += [keys.named_message(request.key, label) for label in outcome.cancelled]
         put |= _messages_of(request, seen, outcome, now)
+        _drop_events(request, seen, outcome, put, delete)
     # An alarm may set or cancel its own name.
     delete = [key for key in dict.fromkeys(delete) if key not in put]
     return Writes({key: seen.version(key) for key in expected}, put, delete)
+
+
+def frees_space(seen: Seen, outcome: Outcome) -> bool:
+    """Return whether a turn may commit in a full store: it drops data for good, and adds next to nothing.
+
+    Its receipt would otherwise keep it from freeing space. What it drops was charged, which bounds abuse.
+    """
+    if not outcome.changes_key or outcome.events or outcome.messages:
+        return False
+    drops_data = seen.state if outcome.is_deleted else _head_after(seen, outcome).first > seen.head.first
+    growth = max(len(outcome.state) - len(seen.state), 0)
+    return bool(drops_data) and len(outcome.reply.result) + growth <= _MAX_BYTES_OVER_QUOTA
+
+
+def response_after(request: Request, seen: Seen, outcome: Outcome, writes: Writes | None) -> Response:
+    """Return the response to a turn that has committed `writes`."""
+    receipts = outcome.awaited.receipts
+    if writes is not None and request.message is None:
+        own = _receipt_key(seen.keys, request).removeprefix(account_prefix(seen.keys.account))
+        receipts = (own, *receipts)
+    return Response(Status.DONE, outcome.reply, receipts=receipts[:MAX_SPENT_RECEIPTS])
 
 
 def after_sweep(request: Request, seen: Seen, writes: Writes, found: Mapping[str, Item]) -> Writes | None:
@@ -399,30 +453,41 @@ def _after_failure(message: Message, version: int, reply: Reply, now: float) -> 
     )
 
 
+def _head_after(seen: Seen, outcome: Outcome) -> Head:
+    old = seen.head
+    if outcome.is_deleted:
+        # Skipping a number ends the streams that have read everything, too.
+        last = old.last + bool(old.last and seen.state)
+        return Head(first=last + 1, last=last)
+    last = old.last + len(outcome.events)
+    first = old.first if outcome.kept_events < 0 else max(old.first, last - outcome.kept_events + 1)
+    return Head(born=old.born if seen.state else seen.revision, first=first, last=last)
+
+
 def _change_key(
     request: Request, seen: Seen, outcome: Outcome, put: dict[str, bytes], delete: list[str]
 ) -> None:
     keys = seen.keys
-    old = seen.head
-    if outcome.is_deleted and not old.last:
+    if outcome.is_deleted and not seen.head.last:
         delete.append(keys.head(request.key))
         return
-    if outcome.is_deleted:
-        # Skipping a number ends the streams that have read everything, too.
-        last = old.last + bool(seen.state)
-        new = Head(first=last + 1, last=last)
-        state = b""
-    else:
-        last = old.last + len(outcome.events)
-        first = old.first if outcome.kept_events < 0 else max(old.first, last - outcome.kept_events + 1)
-        new = Head(born=old.born if seen.state else seen.revision, first=first, last=last)
-        state = outcome.state or seen.state
-        for number, event in enumerate(outcome.events, old.last + 1):
+    new = _head_after(seen, outcome)
+    for number, event in enumerate(outcome.events, seen.head.last + 1):
+        if number >= new.first:
             put[keys.event(request.key, number)] = event
     # Also if only messages are sent: they stem from this state, and no other turn may have changed it.
-    put[keys.head(request.key)] = joined(new, state)
-    if new.first > old.first:  # one commit could not delete them all
-        put[keys.trimmed + request.key] = b""
+    put[keys.head(request.key)] = joined(new, b"" if outcome.is_deleted else outcome.state or seen.state)
+
+
+def _drop_events(
+    request: Request, seen: Seen, outcome: Outcome, put: dict[str, bytes], delete: list[str]
+) -> None:
+    """Delete the trimmed events that fit into the commit, so that a log of fixed length needs no space."""
+    trimmed = range(seen.head.first, min(_head_after(seen, outcome).first, seen.head.last + 1))
+    capacity = _MAX_WRITTEN_KEYS - len(put) - len(delete) - 1  # one is for the mark
+    delete += [seen.keys.event(request.key, number) for number in trimmed[:capacity]]
+    if len(trimmed) > capacity:
+        put[seen.keys.trimmed + request.key] = b""
 
 
 def _messages_of(request: Request, seen: Seen, outcome: Outcome, now: float) -> dict[str, bytes]:

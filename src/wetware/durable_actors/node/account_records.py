@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from wetware.durable_actors.core.records import account_prefix
 from wetware.durable_actors.core.turn import Writes
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Space, Transaction
 from wetware.kv.server import RESERVED_PREFIX
@@ -82,3 +83,8 @@ class AccountRecords:
             if await self.commit(Writes(expect, {}, keys[first : first + _MAX_DELETIONS])) is not None:
                 return False
         return True
+
+    async def delete_receipts(self, receipts: Sequence[str]) -> None:
+        """Delete `Response.receipts`."""
+        prefix = account_prefix(self.account)
+        await self.delete([prefix + each for each in dict.fromkeys(receipts)], {})

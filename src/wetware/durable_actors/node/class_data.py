@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from wetware.durable_actors.core.call_text import describe_arguments
-from wetware.durable_actors.core.records import ACTOR_PREFIX, ClassRecord, Head, Message, joined, split
+from wetware.durable_actors.core.records import ClassRecord, Head, Message, account_prefix, joined, split
 from wetware.durable_actors.core.turn import Writes
 from wetware.durable_actors.node.class_host import not_registered
 from wetware.errors import LocalError
@@ -35,7 +35,7 @@ MAX_EVENTS_PER_PAGE: Final = 256
 
 async def class_names(records: AccountRecords) -> list[str]:
     """Return the names of an account's classes that have records."""
-    prefix = f"{ACTOR_PREFIX}{records.account}/"
+    prefix = account_prefix(records.account)
     names: list[str] = []
     after = ""
     while items := (await records.page(prefix, after, 1))[0]:

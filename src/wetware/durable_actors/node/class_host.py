@@ -36,9 +36,11 @@ from wetware.durable_actors.core.turn import (
     after_sweep,
     answer_without_running,
     failure,
+    frees_space,
     is_void,
     keys_to_read,
     renewal_for,
+    response_after,
     within_limits,
     writes_for,
 )
@@ -332,16 +334,18 @@ class ClassHost:
             call.has_run = True
             outcome = await self._run_method(replica, Turn(request, seen, is_read_only=True))
         self.stats.results[TurnResult.FAILED if outcome.reply.raised else TurnResult.UNCHANGED] += 1
-        return Response(Status.DONE, outcome.reply)
+        return response_after(request, seen, outcome, None)
 
     async def _writing_turn(self, call: _Call, replica: LocalReplica) -> Response:
-        for _ in range(MAX_CONFLICTS):
+        for conflicts in range(MAX_CONFLICTS):
             seen = await self._read_when_free(call, replica)
             if isinstance(seen, Response):
                 return seen
             self._writing[call.request.key] = _current_turn()
             call.has_run = True
-            outcome = within_limits(call.request, seen, await self._outcome(call.request, seen, replica))
+            outcome = await self._outcome(call.request, seen, replica)
+            awaited = outcome.awaited.after_rerun() if conflicts else outcome.awaited
+            outcome = within_limits(call.request, seen, outcome)._replace(awaited=awaited)
             if (response := await self._commit(call, seen, outcome)) is not None:
                 return response
             self.stats.results[TurnResult.CONFLICT] += 1
@@ -375,7 +379,7 @@ class ClassHost:
         forbids_writes = replica.forbids_writes(request.method)
         outcome = await self._run_method(replica, Turn(request, seen, forbids_writes))
         if forbids_writes:
-            return Outcome(outcome.reply)
+            return Outcome(outcome.reply, awaited=outcome.awaited)
         if outcome.changes_key and not (outcome.is_deleted or outcome.state or seen.state):
             return failure("the process of the class has sent no state for a new key", "RuntimeError")
         return outcome
@@ -404,8 +408,7 @@ class ClassHost:
         # A caller that has left may be repeating its call through another node.
         request = call.request._replace(is_repeated=True) if call.is_abandoned else call.request
         writes = writes_for(request, seen, outcome, self._node.clock())
-        # Its receipt would otherwise keep a deletion from freeing space. There is at most one for each key.
-        space = Space.FINISH if request.method == DELETE_METHOD and outcome.is_deleted else Space.NEW_DATA
+        space = Space.FINISH if frees_space(seen, outcome) else Space.NEW_DATA
         try:
             while writes is not None and (found := await self.records.commit(writes, space)) is not None:
                 if (writes := after_sweep(request, seen, writes, found)) is None:
@@ -417,7 +420,7 @@ class ClassHost:
             raise
         result = TurnResult.COMMITTED if outcome.changes_key else TurnResult.UNCHANGED
         self.stats.results[TurnResult.FAILED if outcome.reply.raised else result] += 1
-        return Response(Status.DONE, outcome.reply)
+        return response_after(request, seen, outcome, writes)
 
 
 def _current_turn() -> asyncio.Task[Response]:

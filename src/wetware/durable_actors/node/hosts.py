@@ -26,6 +26,7 @@ from wetware.durable_actors.node.process_pool import ProcessPool
 from wetware.durable_actors.node.router import Router
 from wetware.durable_actors.node.sweeper import sweep_events, sweep_held_receipts, sweep_locks, sweep_receipts
 from wetware.durable_actors.node.turn_process import ClassRights
+from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Space
@@ -87,13 +88,26 @@ class Hosts:
         self._lease = lease
         self._clock = ClockWatch() if lease is None else lease.clock
         self._store = InternalRecords(service)
-        self.postman = Postman(self._store, self.classes, self._trusted_time)
+        self.postman = Postman(self._store, self.classes, self._trusted_time, self.release)
+        self._spent: dict[str, SpentReceipts] = {}  # by account
         self._pools: dict[ProcessPool, str] = {}  # each with its account
         self._duties: asyncio.Task[None] | None = None
 
     def records(self, account: str) -> AccountRecords:
         """Return an account's records."""
         return AccountRecords(self.service, account, partial(self._quota, account))
+
+    def release(self, account: str, receipts: Sequence[str], size: int = 0) -> None:
+        """See `Transport`."""
+        if account not in self._spent:
+            self._spent[account] = SpentReceipts(self.records(account).delete_receipts)
+        self._spent[account].add(receipts, size)
+
+    def close(self) -> None:
+        """Release everything. The replicas have stopped."""
+        self.router.close()
+        for each in self._spent.values():
+            each.close()
 
     def _trusted_time(self) -> float | None:
         return time.time() if self._clock.is_clock_trustworthy() else None
@@ -258,6 +272,10 @@ class AccountActors:
         host = self._hosts.classes.get((self._account, request.name))
         response = None if host is None else await self._hosts.router.send(host, request)
         return response or await self._without_replica(request.name)
+
+    def release(self, receipts: Sequence[str], size: int) -> None:
+        """See `Transport`."""
+        self._hosts.release(self._account, receipts, size)
 
     async def call_here(self, request: Request) -> Response:
         """Run an attempt that another node has forwarded."""

@@ -26,7 +26,7 @@ from wetware.work.core.call_keys import WorkClaim
 from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.durable_actors.core.records import ClassKeys
     from wetware.durable_actors.node.class_host import ClassHost
@@ -52,18 +52,24 @@ class Postman:
         store: the node's internal records.
         hosts: the classes that this node knows, by their account and name.
         clock: returns the time in seconds since the epoch; None while that cannot be trusted.
+        release: has an account's receipts deleted.
 
     Attributes:
         inboxes: by account and class.
     """
 
     def __init__(
-        self, store: Store, hosts: Mapping[tuple[str, str], ClassHost], clock: Callable[[], float | None]
+        self,
+        store: Store,
+        hosts: Mapping[tuple[str, str], ClassHost],
+        clock: Callable[[], float | None],
+        release: Callable[[str, Sequence[str]], None],
     ) -> None:
         self.inboxes: dict[tuple[str, str], Inbox] = {}
         self._store = store
         self._hosts = hosts
         self._clock = clock
+        self._release = release
         self._receivers: dict[str, tuple[str, str]] = {}  # by record
         self._latest_time = 0.0
         self._is_current = False
@@ -172,7 +178,10 @@ class Postman:
         try:
             items, revision = await host.records.get([letter.record])
             if (item := items.get(letter.record)) is not None and item.version == letter.version:
-                reply = (await host.call(_request_for(letter, item.value, revision))).reply
+                response = await host.call(_request_for(letter, item.value, revision))
+                reply = response.reply
+                if response.receipts and not reply.raised:  # its commit has ended the claim of its calls
+                    self._release(host.keys.account, response.receipts)
                 if reply.raised and not reply.traceback:  # its process may not have lived to log it
                     self._warn(host.keys, f"{letter.message.method} has failed: {reply.message!r:.500}")
                     return

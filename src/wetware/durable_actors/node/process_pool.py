@@ -89,7 +89,8 @@ class ProcessPool:
         with contextlib.suppress(WornOutError):
             return await self._run_in(process, turn)
         try:
-            return await self._run_in(await self._start_process(), turn)
+            outcome = await self._run_in(await self._start_process(), turn)
+            return outcome._replace(awaited=outcome.awaited.after_rerun())
         except LimitError as error:  # the first run may have had effects, so this must not pass for a refusal
             return failure(
                 f"the call has changed nothing, because no process can start: {error}", "RuntimeError"
@@ -97,7 +98,7 @@ class ProcessPool:
 
     async def _run_in(self, process: TurnProcess, turn: Turn) -> Outcome:
         try:
-            return await process.run(turn, self._turn_timeout)
+            return process.calls.with_awaited(await process.run(turn, self._turn_timeout))
         finally:
             self._release(process)
 

@@ -12,13 +12,14 @@ Tests: `tests/durable_actors/test_durable_grants.py`.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from wetware.errors import LocalError
+from wetware.errors import LocalError, WetwareError
 from wetware.schema import actors_capnp as wire
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.durable_actors.core.turn import Request, Response
@@ -76,6 +77,11 @@ class ActorsServer(wire.Actors_Server):
         attempt = read_request(request, Origin())
         return {"response": response_fields(await _CheckedTransport(self._actors).send(lambda: attempt))}
 
+    async def release(self, *, receipts: str, context: object) -> None:
+        from wetware.durable_actors.wire import read_receipts
+
+        await self._actors().records.delete_receipts(read_receipts(receipts))
+
     async def events(
         self, *, name: str, key: str, after: int, wait: bool, context: object
     ) -> wire.Actors_EventsResults_Fields:
@@ -132,6 +138,10 @@ class _CheckedTransport:
 
     async def send(self, next_attempt: Callable[[], Request]) -> Response:
         return await self._actors().send(next_attempt)
+
+    def release(self, receipts: Sequence[str], size: int) -> None:
+        with suppress(WetwareError):  # the call itself has succeeded
+            self._actors().release(receipts, size)
 
     async def read_events(self, name: str, key: str, after: int, *, wait: bool) -> tuple[int, list[bytes]]:
         from wetware.base.guest_protocol.turns import checked_key

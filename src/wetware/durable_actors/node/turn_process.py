@@ -25,6 +25,7 @@ from wetware.base.guest_protocol.turns import (
 )
 from wetware.durable_actors.core.turn import Origin, Outcome, Outgoing, failure
 from wetware.durable_actors.granted import ActorGrant, DurableCalls, GrantedActor
+from wetware.durable_actors.node.attempt import Attempt
 from wetware.durable_actors.wire import check_method, read_reply
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped
@@ -89,11 +90,18 @@ class TurnCalls:
         self.rights = rights
         self._turn: Turn | None = None
         self._keys: CallKeys | None = None
+        self._attempt: Attempt | None = None  # of the latest turn, if that has made a call
 
     def set_turn(self, turn: Turn | None) -> None:
         """Start or end a turn."""
         self._turn = turn
         self._keys = None
+        if turn is not None:
+            self._attempt = None
+
+    def with_awaited(self, outcome: Outcome) -> Outcome:
+        """Add to the latest turn's outcome what its calls have done."""
+        return outcome if self._attempt is None else outcome._replace(awaited=self._attempt.awaited)
 
     def capabilities(self) -> dict[str, GrantedActor]:
         """Return the process's durable actors, by name."""
@@ -101,7 +109,8 @@ class TurnCalls:
         held = {}
         for variable, grant in {**rights.grants, OWN_CLASS_GRANT: ActorGrant(rights.name)}.items():
             numbers = CallNumbers(f"\0{grant.name}/{grant.key}", self.next_key, account=rights.account)
-            held[variable] = GrantedActor(rights.caller, grant, DurableCalls(numbers, self._origin))
+            durable = DurableCalls(numbers, self._origin, self._running_attempt)
+            held[variable] = GrantedActor(rights.caller, grant, durable)
             held[variable].account = rights.account
         return held
 
@@ -121,6 +130,10 @@ class TurnCalls:
             outer.claim, seen.revision, outer.depth + 1, holders, self.rights.call_timeout
         ), request.stamp
 
+    def _running_attempt(self) -> Attempt:
+        self._attempt = self._attempt or Attempt()
+        return self._attempt
+
     def _running(self) -> Turn:
         if self._turn is None:
             raise LocalError("a durable actor can use this capability only while one of its methods runs")
@@ -139,6 +152,7 @@ class TurnProcess:
     """A process in a pool.
 
     Attributes:
+        calls: the calls that its turns make.
         ended: has the exit reason once the process has ended.
         is_usable: whether it may run another turn.
         idle_since: the event loop's time at the end of its last turn.
@@ -149,7 +163,7 @@ class TurnProcess:
         self.is_usable = True
         self.idle_since = math.inf
         self._launched = launched
-        self._calls = calls
+        self.calls = calls
         self._has_run = False
 
     def kill(self) -> None:
@@ -163,7 +177,7 @@ class TurnProcess:
         was_used = self._has_run
         self._has_run = True
         self.is_usable = False  # unless it answers, it may still be running this turn
-        self._calls.set_turn(turn)
+        self.calls.set_turn(turn)
         try:
             async with asyncio.timeout(timeout):
                 results = await self._launched.turns.run(
@@ -185,7 +199,7 @@ class TurnProcess:
         except WetwareError as error:
             return await self._outcome_of_loss(request.method, error, was_used=was_used)
         finally:
-            self._calls.set_turn(None)
+            self.calls.set_turn(None)
         self.is_usable = outcome.reply.raised != "MemoryError"  # a module may be left half imported
         return outcome
 
@@ -230,7 +244,7 @@ class TurnProcess:
 
     def _allowed(self, sent: wire.Turns_Outgoing) -> Outgoing:
         method = sent.method
-        grant = self._calls.rights.grant(sent.grant)
+        grant = self.calls.rights.grant(sent.grant)
         if grant is None:
             raise PermissionError(f"{sent.grant!r:.80} is not a durable actor that this class was granted")
         if (refusal := grant.refusal(method)) is not None:

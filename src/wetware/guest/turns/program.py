@@ -127,7 +127,8 @@ class _TurnServer(Turns_Server):
         try:
             # Its own task has its own context variables, and can use `asyncio.timeout` from its first line.
             results = await asyncio.create_task(self._outcome(turn, call))
-            if is_message and (reply := results["reply"]).get("raised"):  # no caller gets this error
+            reply = cast("Reply_Fields", results["reply"])
+            if is_message and reply.get("raised"):  # no caller gets this error
                 cause = reply.get("traceback") or f"{reply['raised']}: {reply['message']}"
                 _warn(f"the message {self._kind.__name__}[{key!r}].{method} has failed:\n{cause.rstrip()}")
             return results
