@@ -313,6 +313,7 @@ def probes(bob, ada):
     add("Actors.names", lambda r: not r.names, actors.names)
     for message in ("1", f"../{ada.id}/1"):
         add("Actors.settle", lambda r: not r.found, lambda m=message: actors.settle(name="Cart", id=m))
+        add("Actors.restart", lambda r: not r.found, lambda m=message: actors.restart(name="Cart", id=m))
     add("Actors.report", lambda r: r.json == "[]", actors.report)
     add("Actors.report", BLIND, lambda: actors.report(name="Cart"))
     add("Actors.report", REFUSED, lambda: actors.report(account=ada.id, name="Cart"))

@@ -149,7 +149,7 @@ def test_class_is_registered_called_inspected_and_removed(ww, folder):
     words = {"_WW_COMPLETE": "bash_complete", "COMP_WORDS": "ww actor keys C", "COMP_CWORD": "3"}
     assert any(ww(**words) == "plain,Cart\n" for _ in range(10))  # a busy machine can miss its short timeout
 
-    ww("job", "use", "--capability", "cart=actor:Cart/b/c", "q", folder / "job.py")
+    ww("job", "use", "--fresh-attempts", "--capability", "cart=actor:Cart/b/c", "q", folder / "job.py")
     ww("job", "add", "q", "j")
     assert "['job']" in ww("job", "logs", "--follow", "q", "j")
     (alarm,) = json.loads(ww("actor", "messages", "--json", "Cart"))["messages"]
@@ -157,6 +157,9 @@ def test_class_is_registered_called_inspected_and_removed(ww, folder):
     assert "reminder" in ww("actor", "messages", "Cart")
     assert "reminder" not in ww("actor", "messages", "--failed", "Cart")
     assert "0 messages discarded" in ww("actor", "retry", "--discard", "Cart", alarm["id"], code=127)
+    assert "0 messages retried" in ww("actor", "retry", "--fresh", "Cart", alarm["id"], code=127)
+    assert "choose one" in ww("actor", "retry", "--fresh", "--discard", "Cart", alarm["id"], code=2)
+    assert "0 jobs again" in ww("job", "retry", "--fresh", "q")
     assert "needs ids" in ww("actor", "retry", "--discard", "Cart", code=2)
     assert "other  not found" in ww("actor", "delete", "Cart", "a/b", "other", code=127)
 

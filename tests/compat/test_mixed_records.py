@@ -19,6 +19,7 @@ from versions import (
 )
 from waiting import until
 
+from wetware.base.versions import OutdatedNodesError
 from wetware.kept.client import RelayedSandbox
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
@@ -96,6 +97,34 @@ async def test_old_node_applies_the_call_timeout_of_work_that_a_current_client_h
         await (jobs := await client.jobs("calls")).resume()
         result = await jobs.result("a", wait="8m")  # the default timeout is longer
         assert "'cluster/absent' has no provider" in result.stderr, result
+
+
+class Tally:
+    def __init__(self):
+        self.count = 0
+
+    def add(self, amount):
+        self.count += amount
+        return self.count
+
+
+async def test_old_node_continues_a_job_whose_changes_a_current_node_has_listed(envs, tmp_path):
+    source = "assert [await tally.add(0), await tally.add(1)] == [0, 1]\nassert await state.get('is open')"
+    async with current_node_that_writes(envs, tmp_path) as client:
+        tally = (await client.actors.register(Tally))["a"]
+        held = {"tally": tally, "state": client.store.narrowed("state/")}
+        jobs = await client.jobs("sums")
+        with pytest.raises(OutdatedNodesError):
+            await jobs.use(source, capabilities=held, fresh_attempts=True)
+        await jobs.use(source, capabilities=held)
+        await jobs.add(["a"])
+        assert "is open" in (await jobs.result("a", wait="8m")).stderr
+    async with old_node_alone(envs, tmp_path) as client:
+        await client.store.put("state/is open", "yes")
+        await (jobs := await client.jobs("sums")).retry()
+        result = await jobs.result("a", wait="8m")
+        assert result.ok, result
+        assert await client.actors["Tally"]["a"].add(0) == 1
 
 
 async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs, tmp_path):

@@ -4,6 +4,7 @@ A key's state is the name of the last operation that has written it. A write ret
 """
 
 import json
+import re
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -72,11 +73,14 @@ class Ledger:
         self.first_event = defaultdict(lambda: 1)
         self.last_event = Counter()
         self.observed = set()
+        self.committed_at = {}  # the revision, by operation
+        self.last_change = Counter()  # likewise, by series
         self._keyspace = keyspace
         self._keys = keys
         self._now = now
         self._states = defaultdict(bytes)
         self._incarnations = Counter()
+        self._changes = set()
         self._committed_epochs = {}
         self._failed_epochs = {}
 
@@ -103,9 +107,18 @@ class Ledger:
         if outcome.reply.raised:
             self.require(not any("/key/" in key for key in transaction.puts), 2, f"{name} failed, but wrote")
             return
-        self.require(name not in self.results, 2, f"{name} has committed twice")
+        # A call without a change runs again for a later attempt of its job or message.
+        is_rerun = request.origin.stale_after and name not in self._changes
+        self.require(name not in self.results or is_rerun, 2, f"{name} has committed twice")
+        if outcome.changes_key:
+            intended = re.sub(r"@\d+$", "", name)  # the rest differs between attempts, as the time does
+            self.require(intended not in self._changes, 9, f"{name} has made a change twice")
+            self._changes |= {name, intended}
+            self.last_change[request.origin.series] = self._keyspace.revision
+        self.committed_at[name] = self._keyspace.revision
         self.results[name] = outcome.reply.result
-        self._committed_epochs[name] = request.origin.epoch
+        if outcome.changes_key or not request.origin.stale_after:
+            self._committed_epochs[name] = request.origin.epoch
         if outcome.changes_key:
             self._change_key(request.key, outcome, intent.began)
             self._compare_with_store(request.key, outcome)

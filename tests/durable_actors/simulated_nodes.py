@@ -125,7 +125,9 @@ class Methods:
         return 1
 
     async def run(self, turn):
-        calls = TurnCalls(ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, self._node.caller))
+        calls = TurnCalls(
+            ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, self._node.caller, self._node.host.records)
+        )
         calls.set_turn(turn)
         return calls.with_awaited(await self._run(turn, calls))
 
@@ -155,6 +157,7 @@ class Methods:
         if is_read_only:  # its node must ignore these
             return Outcome(reply, b"forbidden", events=[b"forbidden"])
         if request.method == "inspect":
+            world.ledger.counts["rerun of a stale call"] += name in world.ledger.results
             return Outcome(reply)
         others = [key for key in world.keys if key != request.key]
         if request.method == "erase":

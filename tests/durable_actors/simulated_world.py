@@ -10,9 +10,11 @@ from simulated_ledger import Ledger
 from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode
 from simulated_store import SimulatedStore
 
-from wetware.durable_actors.caller import Caller
+from wetware.base.guest_protocol.attempts import WITHHELD
+from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core.records import ClassRecord, Receipt, account_prefix, digest_of, split
 from wetware.durable_actors.core.turn import DELETE_METHOD, RECEIPT_SECONDS, Origin, Request
+from wetware.durable_actors.node.attempt import Attempt
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.kv.server import RESERVED_PREFIX
@@ -118,7 +120,7 @@ class World:
         """Delete receipts at once, which is the hardest case."""
         for each in receipts:
             self.ledger.counts["released " + each.split("/")[1]] += 1
-        self.write({}, [account_prefix(account) + each for each in receipts])
+        self.write({}, [account_prefix(account) + each for each in dict.fromkeys(receipts)])
 
     # --- the whole history
     async def run(self):
@@ -130,7 +132,7 @@ class World:
         watchers = [self.spawn(self._watch(key)) for key in self.keys[:2]]
         changes = self.spawn(self._make_changes())
         sweeps = self.spawn(self._sweep_at_any_time())
-        users = [self.spawn(self._client()) for _ in range(4)] + [self.spawn(self._job()) for _ in range(2)]
+        users = [self.spawn(self._client()) for _ in range(4)] + [self.spawn(self._job()) for _ in range(3)]
         await asyncio.wait(users, timeout=60)
         self._is_healed = True
         await changes
@@ -221,7 +223,13 @@ class World:
         place = RecordKey(f"work/{KEYS.account}/queue/", JOB_PREFIX, name)
         history = place.sibling(ATTEMPT_HISTORY_PREFIX)
         requests = [self._request(chance.choice(self.keys), chance.choice(METHODS[:-1])) for _ in range(3)]
-        for _ in range(3):
+        has_timestamp = chance.random() < 0.4
+        for number in range(3):
+            if has_timestamp:
+                timed = f"{name}/pay@{number}"
+                # It comes first, since a program that has read the key is trusted.
+                key = self.key_of[timed] = requests[0].key
+                requests[0] = Request(KEYS.name, key, "write", timed.encode(), digest_of(timed))
             version = self.write({str(place): b"claim", history: AttemptHistory(instance=name).content()})
             origin = Origin(job_claim(place, version, name), version)
             attempt = self.spawn(self._attempt([each._replace(origin=origin) for each in requests]))
@@ -229,15 +237,28 @@ class World:
         self.write({}, [str(place), history])
 
     async def _attempt(self, requests):
-        caller = self.chance.choice(list(self.nodes.values())).caller
+        node = self.chance.choice(list(self.nodes.values()))
+        ledger = self.ledger
+        claim = requests[0].origin.claim
+        series = digest_of(claim.run)
+        attempt = Attempt(node.host.records, [KEYS.name], claim, series)
+        last_change = ledger.last_change[series]
         for request in requests:
+            name = request.arguments.decode()
+            before = ledger.committed_at.get(name)
             try:
-                reply = await caller.call(request)
+                reply = await attempt.call(request, node.caller, OUTAGE_SECONDS)
             except WetwareError as error:
                 self.on_lost_call(request, error)
                 return
+            if reply.raised == WITHHELD:
+                ledger.counts["withheld call"] += 1
+                return
             if not reply.raised:
                 self.ledger.on_result(request, reply.result)
+                if request.method == "inspect" and before and last_change < before < claim.version:
+                    is_fresh = ledger.committed_at[name] > before or not attempt.retry.last_change < before
+                    ledger.require(is_fresh, 9, f"{name} has got a stale reply")
             elif reply.raised == "ArithmeticError" and request.method != "read":
                 self.ledger.on_error(request)
                 is_own = int(reply.message) >= request.origin.epoch

@@ -195,7 +195,7 @@ async def test_retried_job_changes_the_state_once(cluster):
     await jobs.add({"j": None})
     assert (await jobs.result("j", wait=PATIENCE)).stdout == "1 2\n"
     await carts["a"].add("later")
-    assert await held_receipts(cluster.nodes[0]) == 3  # a failed job can be retried
+    assert await held_receipts(cluster.nodes[0]) == 3 + 2  # with its changes: a failed job can be retried
     await jobs.retry()
     assert (await jobs.result("j", wait=PATIENCE)).stdout == "1 2\n"
     assert await carts["a"].read() == ["job", "job", "later"]

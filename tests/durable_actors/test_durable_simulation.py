@@ -8,6 +8,7 @@
 6. A call reaches only its key, and a read-only one commits nothing. `test_capabilities.py` tests the handles.
 7. Planned changes fail no call and repeat no turn.
 8. After healing, every call ends, and receipts and locks drain.
+9. A retried job makes no change twice, even with other arguments, and gets no stale reply after its last one.
 """
 
 from collections import Counter
@@ -19,10 +20,12 @@ from simulated_world import RANDOM_FAULTS, simulate
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core import routing, turn
 from wetware.durable_actors.core.records import Message
+from wetware.durable_actors.core.retry import Retry
 from wetware.durable_actors.node import class_host, sweeper
 
 pytestmark = [pytest.mark.interpreted, pytest.mark.search]
 MAX_SEEDS_TO_FIND_A_VIOLATION = 400
+RECEIPT_FOR = turn._receipt_for
 RESPONSE_TO = Caller.response_to
 
 
@@ -47,6 +50,7 @@ def test_histories_reach_every_fault_and_outcome():
     expected |= {"kill", "freeze", "confuse", "fill", "set_clock", "update", "scale", "lock", "LimitError"}
     expected |= {"void message", "failed message", "cancelled message", "event", "trimmed stream"}
     expected |= {"message that has outlasted an outage", "released receipt", "released held"}
+    expected |= {"withheld call", "rerun of a stale call"}
     expected |= {f"awaited call: {each}" for each in ("ok", "RuntimeError", "TimeoutError")}
     assert expected - counts.keys() == set()
 
@@ -71,9 +75,9 @@ def error_receipt_with(**fields):
     """Return a change after which an error's receipt stops other attempts than the right ones."""
     real = turn._receipt_for
 
-    def receipt_for(request, reply):
+    def receipt_for(request, outcome):
         origin = request.origin._replace(epoch=fields.get("epoch", request.origin.epoch))
-        return real(request._replace(attempt=fields.get("attempt", request.attempt), origin=origin), reply)
+        return real(request._replace(attempt=fields.get("attempt", request.attempt), origin=origin), outcome)
 
     return turn, "_receipt_for", receipt_for
 
@@ -82,6 +86,10 @@ async def releasing_any_receipt(caller, request, *_):
     response = await RESPONSE_TO(caller, request, OUTAGE_SECONDS)
     receipt = f"{request.name}/receipt/{request.stamp:020}-{request.id}"
     return response._replace(receipts=(*response.receipts, receipt))
+
+
+def receipt_as_for_a_change(request, outcome):
+    return RECEIPT_FOR(request, outcome._replace(state=b"changed"))
 
 
 async def never_repeats(*_):
@@ -96,6 +104,8 @@ REMOVED_SAFEGUARDS = {
     "an error lets later runs pass": (error_receipt_with(epoch=1 << 60), {2}),
     "swept": ((sweeper, "replace", lambda record, swept: replace(record)), {1, 2}),
     "a repeated call keeps its receipt": ((Caller, "response_to", releasing_any_receipt), {1, 2}),
+    "a retry is compared": ((Retry, "on_call", lambda *_: False), {9}),
+    "a stale receipt is ignored": ((turn, "_receipt_for", receipt_as_for_a_change), {9}),
     "a job's claim": (without_expectation("work/"), {2}),
     "a message's claim": (without_expectation("actor-mail/"), {2, 4}),
     "held receipts last": ((sweeper, "_can_repeat", never_repeats), {2}),

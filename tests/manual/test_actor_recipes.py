@@ -95,6 +95,8 @@ BLOCK
 
 BLOCK
 
+BLOCK
+
 async def main():
     async with wetware.connect() as client:
         accounts = await client.actors.register(Account)
@@ -105,6 +107,9 @@ async def main():
         BLOCK
         BLOCK
         print(await client.actors["Cart"]["user-7"].contents())
+        BLOCK
+        await jobs.add(["docs"])
+        print((await jobs.result("docs", wait="10m")).stdout, await locks.show("build"))
 
 async def stored(accounts, key):
     return key in [each.key async for each in accounts.keys()]
@@ -115,11 +120,14 @@ asyncio.run(main())
 
 @pytest.mark.recipe("guides/durable-actors.md")
 def test_durable_actors_are_operated_called_and_granted(reader, blocks):
+    account, room, events, grant, lock, queue = blocks
     first = blocks_at("guides/durable-actors.md")[0].code
     reader.write("cart.py", first[: first.index("async def main")])
     reader.sh("ww start --detach --data node")
     assert "['tea']" in reader.sh(commands_at("guides/durable-actors.md#operate-it"))
-    assert reader.python(filled(DURABLE, *blocks)) == "{'balance': '130'}\n1 hello\n['tea', 'tea']\n"
+    assert reader.python(filled(DURABLE, account, room, lock, events, grant, queue)) == (
+        "{'balance': '130'}\n1 hello\n['tea', 'tea']\nrebuilding docs\n {'holder': 'None'}\n"
+    )
 
 
 CHANNELS = """

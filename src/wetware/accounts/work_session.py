@@ -23,16 +23,17 @@ from wetware.wasm.limits import Limits
 from wetware.work.node.current_work import current_work
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.runtime import Server
     from wetware.client.remote import ProgramGiven, SpawnPurpose
-    from wetware.durable_actors.granted import GrantedActor
+    from wetware.durable_actors.node.server import ActorsServer
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.running import EndedRun
     from wetware.schema.core_capnp import Volume
     from wetware.work.core.call_keys import WorkClaim
+    from wetware.work.node.actor_attempt import ActorAttempt
     from wetware.work.node.call_numbers import CallNumbers
     from wetware.work.node.names import Accounts
 
@@ -80,6 +81,14 @@ class WorkSession(RemoteNode):
         claim: WorkClaim | None,
         timeout: float | None,
     ) -> Server:
+        return self._actors().granted(grant, numbers, claim, timeout)
+
+    def actor_attempt(
+        self, classes: Iterable[object], claim: WorkClaim, *, follows_loss: bool
+    ) -> ActorAttempt:
+        return self._actors().job_calls(classes, claim, follows_loss=follows_loss)
+
+    def _actors(self) -> ActorsServer:
         from wetware.durable_actors.node.server import ActorsServer
 
         actors = local(self.capability(ACTORS_CAPABILITY))
@@ -87,9 +96,7 @@ class WorkSession(RemoteNode):
             raise LocalError(
                 f"stored work cannot use durable actors: the policy has a leash on {ACTORS_CAPABILITY}"
             )
-        granted = cast("GrantedActor", actors.granted(grant, numbers, claim, timeout))
-        granted.account = self._account
-        return granted
+        return actors
 
     async def _spawn(
         self, program: ProgramGiven, options: Options, purpose: SpawnPurpose

@@ -10,7 +10,7 @@ activation, eviction or rollback. A class is a service, whose replicas decide wh
   capability, `written_grant.py` its form as text, and `wire.py` converts requests.
 - The decisions: `core/turn.py` has the rules on which safety depends, and `core/records.py` the stored form.
   `core/turn_queue.py` starts waiting calls, `core/routing.py` chooses a key's owner, and `core/inbox.py` the
-  next message.
+  next message. `core/retry.py` compares the calls of a retried job or message with its earlier ones.
 - `node/` carries them out, and `extension.py` attaches it to a node.
 
 What a method can use is in `guest/keyed.py`, and the inside of its process in `guest/turns/`.

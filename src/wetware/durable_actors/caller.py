@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
     from wetware.durable_actors.core.turn import Reply, Request
 
-__all__ = ["OUTAGE_SECONDS", "Caller", "Transport", "new_call_id"]
+__all__ = ["OUTAGE_SECONDS", "Caller", "Outage", "Transport", "new_call_id"]
 
 OUTAGE_SECONDS: Final = 60.0
 """How long a call waits while its class has no replica, or the store has no quorum."""
@@ -83,7 +83,7 @@ class _Attempts:
         return BrokenError(f"cannot call {call}: {reason}")
 
 
-class _Outage:
+class Outage:
     """Paces the repetitions of a request, and says when to give up."""
 
     def __init__(self, seconds: float) -> None:
@@ -156,7 +156,7 @@ class Caller:
                 # Its stamp has aged in a queue. That is not an outage, and a pause would reorder the queue.
                 if loop.time() - began > _MAX_COUNTED_SECONDS:
                     continue
-            outage = outage or _Outage(outage_seconds)
+            outage = outage or Outage(outage_seconds)
             if response.status is Status.EXPIRED or not await outage.pause(began):
                 raise attempts.error(response.reason)
 
@@ -185,7 +185,7 @@ class Caller:
         `holding` returns a context that accounts for a page of so many bytes, until it has been read.
         """
         cursor = -1 if after is None else after
-        outage = _Outage(OUTAGE_SECONDS)
+        outage = Outage(OUTAGE_SECONDS)
         while True:
             began = asyncio.get_running_loop().time()
             try:
@@ -196,7 +196,7 @@ class Caller:
                 if await outage.pause(began):
                     continue
                 raise
-            outage = _Outage(OUTAGE_SECONDS)
+            outage = Outage(OUTAGE_SECONDS)
             cursor = first + len(values) - 1
             if not (values or follow):
                 return

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from wetware.work.sessions import NodeSession, RequestSender
 
     FindLoop = Callable[[], asyncio.AbstractEventLoop | None]
+    Settle = Callable[[wire.Actors, str], Awaitable[wire.Actors_SettleResults | wire.Actors_RestartResults]]
 
     class Requester(Protocol):
         """Sends an idempotent request to a node's `Actors`, and fails over if it can."""
@@ -349,20 +350,26 @@ class ActorClass:
             if not (after := page.next):
                 return
 
-    async def retry(self, *ids: str) -> int:
-        """Retry failed or failing messages at once, by default all of them. Return how many there were."""
-        return await self._settle(ids or [each.id async for each in self.messages(failed=True)], retry=True)
+    async def retry(self, *ids: str, fresh: bool = False) -> int:
+        """Retry failed or failing messages at once, by default all of them. Return how many there were.
+
+        With `fresh`, the calls that a message awaits get new ids, so they take effect again.
+        """
+        wanted = ids or [each.id async for each in self.messages(failed=True)]
+        if fresh:
+            return await self._settle(wanted, lambda actors, each: actors.restart(name=self.name, id=each))
+        return await self._settle(
+            wanted, lambda actors, each: actors.settle(name=self.name, id=each, retry=True)
+        )
 
     async def discard(self, *ids: str) -> int:
         """Delete these messages if their methods have failed, and return how many there were."""
-        return await self._settle(ids, retry=False)
+        return await self._settle(ids, lambda actors, each: actors.settle(name=self.name, id=each))
 
-    async def _settle(self, ids: Collection[str], *, retry: bool) -> int:
+    async def _settle(self, ids: Collection[str], send: Settle) -> int:
         count = 0
         for each in ids:
-            settled = await self._connection.request(
-                lambda actors: actors.settle(name=self.name, id=each, retry=retry)  # noqa: B023 - as above
-            )
+            settled = await self._connection.request(lambda actors: send(actors, each))  # noqa: B023 - not kept
             count += settled.found
         return count
 

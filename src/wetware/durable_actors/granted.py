@@ -16,7 +16,7 @@ import json
 import math
 import re
 import time
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
@@ -173,6 +173,11 @@ class GrantedActor(HostObject_Server):
         if handles:
             return _error_fields(TypeError("a durable actor cannot take a handle: pass data, such as a key"))
         if method == EVENTS_METHOD:
+            if self._durable is not None and self._durable.attempt is not None:
+                with suppress(LocalError, ValueError):  # the stream reports an invalid key
+                    self._durable.attempt().retry.on_read(
+                        self.grant.name, self.grant.key or _key_in(arguments)
+                    )
             self._streams = self._streams or OpenStreams(MAX_OPEN_STREAMS)
             events = _exported_events(self._caller, self.grant, getattr(context, "sender", None))
             events.stream_limits = (self._streams,)
@@ -193,6 +198,8 @@ class GrantedActor(HostObject_Server):
         def send(call_id: str) -> Awaitable[ReplyFields]:
             return self._send(request._replace(id=call_id), attempt)
 
+        if attempt is not None and (call_id := attempt.retry.take_withheld_id(request)) is not None:
+            return await send(call_id)
         return await self._durable.numbers.call(method, request.arguments, number, send)
 
     async def _send(self, request: Request, attempt: Attempt | None = None) -> ReplyFields:

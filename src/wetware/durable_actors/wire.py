@@ -8,7 +8,15 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.turns import checked_key
 from wetware.durable_actors.core.records import MAIL_PREFIX, checked_class_name
-from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Origin, Reply, Request, Response, Status
+from wetware.durable_actors.core.turn import (
+    MAX_SPENT_RECEIPTS,
+    Effect,
+    Origin,
+    Reply,
+    Request,
+    Response,
+    Status,
+)
 from wetware.durable_actors.core.turn_queue import MAX_DEPTH
 from wetware.errors import LocalError, RemoteError
 from wetware.spawn.calls.call_errors import MAX_TRACEBACK_LENGTH
@@ -23,7 +31,7 @@ __all__ = ["check_method", "origin_fields", "read_origin", "read_reply", "read_r
 __all__ += ["read_receipts", "read_response", "request_fields", "response_fields"]
 
 _ID_PATTERN: Final = re.compile("[0-9a-f]{32}")
-_RECEIPT_PATTERN: Final = re.compile(r"[\w.-]{1,64}/(receipt/[0-9]{20}-|held/)[0-9a-f]{32}")
+_RECEIPT_PATTERN: Final = re.compile(r"[\w.-]{1,64}/(receipt/[0-9]{20}-|held/([0-9a-f]{32}/)?)[0-9a-f]{32}")
 _MAX_NAME_LENGTH: Final = 80
 _MAX_MESSAGE_LENGTH: Final = 100_000
 _MAX_RUN_LENGTH: Final = 200
@@ -86,6 +94,9 @@ def origin_fields(origin: Origin) -> wire.Origin_Fields:
         "depth": origin.depth,
         "holders": origin.holders,
         "timeout": origin.timeout,
+        "series": origin.series,
+        "stale_after": origin.stale_after,
+        "must_be_known": origin.must_be_known,
     }
 
 
@@ -93,11 +104,15 @@ def read_origin(sent: wire.Origin, account: str) -> Origin:
     """Return the origin that another node has stated for an account. Raises `LocalError`."""
     claim = WorkClaim(sent.claim, sent.claim_version, sent.run[:_MAX_RUN_LENGTH]) if sent.claim else None
     own_records = (f"{WORK_PREFIX}{account}/", f"{MAIL_PREFIX}{account}/")
-    if sent.depth > MAX_DEPTH or (claim is not None and not claim.record.startswith(own_records)):
+    is_foreign = claim is not None and not claim.record.startswith(own_records)
+    if sent.depth > MAX_DEPTH or is_foreign or (sent.series and not _ID_PATTERN.fullmatch(sent.series)):
         raise LocalError("invalid origin of a call: upgrade the node that has sent it")
     # Only a turn's call has a timeout. An origin that was left out reads as zeros.
     timeout = sent.timeout if sent.depth and sent.timeout >= 0 else math.inf
-    return Origin(claim, sent.epoch, sent.depth, tuple(sent.holders[:MAX_DEPTH]), timeout)
+    holders = tuple(sent.holders[:MAX_DEPTH])
+    return Origin(
+        claim, sent.epoch, sent.depth, holders, timeout, sent.series, sent.stale_after, sent.must_be_known
+    )
 
 
 def response_fields(response: Response) -> wire.Response_Fields:
@@ -108,9 +123,9 @@ def response_fields(response: Response) -> wire.Response_Fields:
     reply: wire.Reply_Fields = {"result": result}
     if raised:
         reply |= {"raised": raised, "message": message, "traceback": traceback}
-    return (
-        {"reply": reply, "receipts": " ".join(response.receipts)} if response.receipts else {"reply": reply}
-    )
+    if not (response.receipts or response.effect):
+        return {"reply": reply}
+    return {"reply": reply, "receipts": " ".join(response.receipts), "effect": int(response.effect)}
 
 
 def read_receipts(sent: str) -> tuple[str, ...]:
@@ -132,7 +147,8 @@ def read_reply(sent: wire.Reply) -> Reply:
 def read_response(sent: wire.Response) -> Response:
     """Return a received response. Raises `RemoteError`."""
     if not (status := sent.status):
-        return Response(Status.DONE, read_reply(sent.reply), receipts=read_receipts(sent.receipts))
+        effect = Effect(sent.effect) if sent.effect <= Effect.DEAD_END else Effect.CHANGED
+        return Response(Status.DONE, read_reply(sent.reply), "", 0, read_receipts(sent.receipts), effect)
     if status > max(Status):
         raise RemoteError(f"a node has sent the unknown status {status}: upgrade wetware")
     return Response(Status(status), reason=sent.reason, time=sent.time)

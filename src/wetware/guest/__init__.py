@@ -6,7 +6,7 @@
 `host_objects.py` calls granted functions, if possible through `direct_calls.py`. `actor_program.py` is the
 main function of an actor, with `actor_stop.py` for its orderly end, and `failed_tasks.py` for the errors of
 its background tasks. `actor_warm_up.py` prepares it in the snapshot. `keyed.py` is for durable actors, whose
-program is `turns/`.
+program is `turns/`, and `attempt.py` for the retries of jobs and turns that call them.
 
 The other files make the interpreter behave as users expect:
 

@@ -20,7 +20,7 @@ from wetware.guest import host
 if TYPE_CHECKING:
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["call", "fail_open_calls"]
+__all__ = ["call", "call_and_block", "fail_open_calls"]
 
 _numbers: Final = itertools.count(FIRST_CALL_WITH_PARTS)
 _open_calls: Final[dict[int, asyncio.Future[str]]] = {}
@@ -44,6 +44,13 @@ async def call(loop: GuestLoop, name: str, method: str, arguments: str) -> str |
             host.cancel_call(number)
         if not any(each.get_loop() is loop for each in _open_calls.values()):
             loop.remove_reader(host.CALL_REPLIES_DESCRIPTOR)
+
+
+def call_and_block(name: str, arguments: bytes) -> None:
+    """Call a granted function without an event loop, and ignore its reply, or that it was not granted."""
+    number = next(_numbers)
+    if host.call_object(number, name, "", arguments.decode(), 0, None) == "":
+        host.cancel_call(number)
 
 
 def _read_replies() -> None:

@@ -41,6 +41,7 @@ from wetware.base.values import plain_data
 from wetware.base.values.plain_values import HAS_NOTED_DECIMAL
 from wetware.errors import LocalError, TypedValueError
 from wetware.guest import (
+    attempt,
     background_work,
     display,
     host,
@@ -784,10 +785,12 @@ def main() -> None:
         reply = runner.run(request)
     except SystemExit as error:
         end = SystemExit(error.code)
+        attempt.note_failure(error)
         if error.code:
             _print_calls()
     except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
         reply = runner.report_failure(error, request)
+        attempt.note_failure(error)
         end = SystemExit(1)
         if is_out_of_memory(error) or isinstance(error, KeyboardInterrupt):  # they have their own exit codes
             sys.excepthook = lambda *_: None  # the traceback is already printed

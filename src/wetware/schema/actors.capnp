@@ -37,6 +37,9 @@ struct Origin {
   depth @4 :UInt8;
   holders @5 :List(Text);
   timeout @6 :Float64;
+  series @7 :Text;
+  staleAfter @8 :UInt64;
+  mustBeKnown @9 :Bool;
 }
 
 struct Response {
@@ -47,6 +50,8 @@ struct Response {
   time @3 :UInt64;
   receipts @4 :Text;
   # Separated by spaces.
+  effect @5 :UInt8;
+  # An `Effect` of `turn.py`.
 }
 
 interface Actors {
@@ -83,6 +88,9 @@ interface Actors {
   release @9 (receipts :Text) -> ();
   # Delete the `Response.receipts` of calls that the caller will not repeat. Idempotent.
 
+  restart @10 (name :Text, id :Text) -> (found :Bool);
+  # Retry a message as `settle` does, but give its calls new ids.
+
   struct Key {
     key @0 :Text;
     stateBytes @1 :UInt64;
@@ -118,9 +126,10 @@ interface Turns {
   run @0 (key :Text, state :Data, lastEvent :UInt64, method :Text, arguments :Data, idempotencyKey :Text,
           hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool)
     -> (reply :Reply, state :Data, isDeleted :Bool, keptEvents :Int64 = -1, events :List(Data),
-        messages :List(Outgoing), cancelled :List(Text));
+        messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool);
   # Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
-  # one. `keptEvents` is negative unless the log is to be trimmed.
+  # one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
+  # state alone, which only has new attributes from the constructor.
 
   struct Outgoing {
     grant @0 :Text;

@@ -49,7 +49,7 @@ class Request(_rt.StructReader, size=(3, 5), id=0xd1194e5be3506740):
 class Request_Builder(Request, _rt.StructBuilder): __slots__ = ()
 class Request_Promise(_rt.PendingCall[Request]): __slots__ = ()
 
-class Origin(_rt.StructReader, size=(4, 3), id=0x80e53d30f7cc9918):
+class Origin(_rt.StructReader, size=(5, 4), id=0x80e53d30f7cc9918):
     """The job, function, message or turn that has made a call. Only nodes can state it."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Origin_Builder"
@@ -60,6 +60,9 @@ class Origin(_rt.StructReader, size=(4, 3), id=0x80e53d30f7cc9918):
     depth: _rt.UInt8 = _rt.at(16)
     holders: _rt.TextList = _rt.at(2)
     timeout: _rt.Float64 = _rt.at(3)
+    series: _rt.Text = _rt.at(3)
+    stale_after: _rt.UInt64 = _rt.at(4)
+    must_be_known: _rt.Bool = _rt.at(136)
     @staticmethod
     def new(**fields: _rt.Unpack[Origin_Fields]) -> Origin_Builder:
         return _rt.new_message(Origin_Builder, fields)
@@ -77,6 +80,7 @@ class Response(_rt.StructReader, size=(2, 3), id=0xca89ad4eac657553):
     reason: _rt.Text = _rt.at(1)
     time: _rt.UInt64 = _rt.at(1)
     receipts: _rt.Text = _rt.at(2, doc="""Separated by spaces.""")
+    effect: _rt.UInt8 = _rt.at(1, doc="""An `Effect` of `turn.py`.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Response_Fields]) -> Response_Builder:
         return _rt.new_message(Response_Builder, fields)
@@ -293,6 +297,26 @@ class Actors_ReleaseParams(_rt.StructReader, size=(0, 1), id=0xc4cbf83516ae9e57)
         return _rt.new_message(Actors_ReleaseParams_Builder, fields)
 class Actors_ReleaseParams_Builder(Actors_ReleaseParams, _rt.StructBuilder): __slots__ = ()
 
+class Actors_RestartParams(_rt.StructReader, size=(0, 2), id=0x9e57fd0f3e1f1357):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Actors_RestartParams_Builder"
+    name: _rt.Text = _rt.at(0)
+    id: _rt.Text = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Actors_RestartParams_Fields]) -> Actors_RestartParams_Builder:
+        return _rt.new_message(Actors_RestartParams_Builder, fields)
+class Actors_RestartParams_Builder(Actors_RestartParams, _rt.StructBuilder): __slots__ = ()
+
+class Actors_RestartResults(_rt.StructReader, size=(1, 0), id=0xc0b27f30e633c528):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Actors_RestartResults_Builder"
+    found: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Actors_RestartResults_Fields]) -> Actors_RestartResults_Builder:
+        return _rt.new_message(Actors_RestartResults_Builder, fields)
+class Actors_RestartResults_Builder(Actors_RestartResults, _rt.StructBuilder): __slots__ = ()
+class Actors_RestartResults_Promise(_rt.PendingCall[Actors_RestartResults]): __slots__ = ()
+
 class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     """The durable actors of one account. A class's code is a service, so it is deployed through `jobs`."""
     __slots__ = ()
@@ -318,6 +342,8 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     ReportResults: _rt.TypeAlias = "Actors_ReportResults"
     ReleaseParams: _rt.TypeAlias = "Actors_ReleaseParams"
     ReleaseResults: _rt.TypeAlias = "_rt.Empty"
+    RestartParams: _rt.TypeAlias = "Actors_RestartParams"
+    RestartResults: _rt.TypeAlias = "Actors_RestartResults"
     Server: _rt.TypeAlias = "Actors_Server"
     @_rt.method(0)
     def call(self, **params: _rt.Unpack[Actors_CallParams_Fields]) -> Actors_CallResults_Promise: ...
@@ -361,6 +387,10 @@ class Actors(_rt.Client, id=0xc131b7b97a63b0c4):
     def release(self, **params: _rt.Unpack[Actors_ReleaseParams_Fields]) -> _rt.Empty_Promise:
         """Delete the `Response.receipts` of calls that the caller will not repeat. Idempotent."""
         ...
+    @_rt.method(10)
+    def restart(self, **params: _rt.Unpack[Actors_RestartParams_Fields]) -> Actors_RestartResults_Promise:
+        """Retry a message as `settle` does, but give its calls new ids."""
+        ...
 class Actors_Server(_rt.Server, client=Actors):
     __slots__ = ()
     @_rt.abstractmethod
@@ -403,6 +433,10 @@ class Actors_Server(_rt.Server, client=Actors):
     async def release(
         self, *, receipts: str, context: _rt.CallContext,
     ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def restart(
+        self, *, name: str, id: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Actors_RestartResults, Actors_RestartResults_Fields]: ...
 
 class ActorHost_CallParams(_rt.StructReader, size=(0, 2), id=0x92638d98fbdc0a79):
     __slots__ = ()
@@ -493,6 +527,7 @@ class Turns_RunResults(_rt.StructReader, size=(2, 5), id=0x924f5d326d045056):
     events: _rt.DataList = _rt.at(2)
     messages: _rt.StructList[Turns_Outgoing, Turns_Outgoing_Builder, Turns_Outgoing_Fields] = _rt.at(3)
     cancelled: _rt.TextList = _rt.at(4)
+    is_as_loaded: _rt.Bool = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunResults_Fields]) -> Turns_RunResults_Builder:
         return _rt.new_message(Turns_RunResults_Builder, fields)
@@ -514,7 +549,8 @@ class Turns(_rt.Client, id=0x87a09816971b4958):
     @_rt.method(0)
     def run(self, **params: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunResults_Promise:
         """Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
-        one. `keptEvents` is negative unless the log is to be trimmed.
+        one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
+        state alone, which only has new attributes from the constructor.
         """
         ...
 class Turns_Server(_rt.Server, client=Turns):
@@ -536,10 +572,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Origin_Fields = _rt.TypedDict("Origin_Fields", {
         "claim": "str", "claim_version": "int", "run": "str", "epoch": "int", "depth": "int",
-        "holders": "_rt.Iterable[str]", "timeout": "float",
+        "holders": "_rt.Iterable[str]", "timeout": "float", "series": "str", "stale_after": "int",
+        "must_be_known": "bool",
     }, total=False)
     Response_Fields = _rt.TypedDict("Response_Fields", {
         "status": "int", "reply": "Reply | Reply_Fields", "reason": "str", "time": "int", "receipts": "str",
+        "effect": "int",
     }, total=False)
     Actors_Key_Fields = _rt.TypedDict("Actors_Key_Fields", {
         "key": "str", "state_bytes": "int", "events": "int",
@@ -592,6 +630,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Actors_ReleaseParams_Fields = _rt.TypedDict("Actors_ReleaseParams_Fields", {
         "receipts": "str | None",
     }, total=False)
+    Actors_RestartParams_Fields = _rt.TypedDict("Actors_RestartParams_Fields", {
+        "name": "str | None", "id": "str | None",
+    }, total=False)
+    Actors_RestartResults_Fields = _rt.TypedDict("Actors_RestartResults_Fields", {
+        "found": "bool",
+    }, total=False)
     ActorHost_CallParams_Fields = _rt.TypedDict("ActorHost_CallParams_Fields", {
         "request": "Request | Request_Fields | None", "origin": "Origin | Origin_Fields | None",
     }, total=False)
@@ -611,4 +655,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "reply": "Reply | Reply_Fields", "state": "_rt.Bytes", "is_deleted": "bool", "kept_events": "int",
         "events": "_rt.Iterable[_rt.Bytes]",
         "messages": "_rt.Iterable[Turns_Outgoing | Turns_Outgoing_Fields]", "cancelled": "_rt.Iterable[str]",
+        "is_as_loaded": "bool",
     }, total=False)

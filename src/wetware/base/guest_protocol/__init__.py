@@ -10,5 +10,5 @@ failed step, and `data_file_names.py` marks the files that are only data.
 `job_protocol.py` describes a job to its program, `request_records.py` carries web requests, `tls_protocol.py`
 asks the node for TLS, and `process_calls.py` numbers the calls for subprocesses. `installation.py` and
 `library_names.py` name what a sandbox's pip installs. `function_protocol.py` and `idle_connections.py` are
-for durable functions.
+for durable functions, and `attempts.py` for the retries of work that calls durable actors.
 """

@@ -279,13 +279,22 @@ def messages(*, name: str, failed: bool, **options: Unpack[ClientOptions]) -> Re
 @class_argument
 @click.argument("ids", metavar="[ID]...", nargs=-1)
 @click.option("--discard", is_flag=True, allow_from_autoenv=False, help="Delete the messages instead.")
+@click.option(
+    "--fresh", is_flag=True, allow_from_autoenv=False, help="Let their awaited calls take effect again."
+)
 @client_options
 @json_option
-def retry(*, name: str, ids: tuple[str, ...], discard: bool, **options: Unpack[ClientOptions]) -> Report:
+def retry(
+    *, name: str, ids: tuple[str, ...], discard: bool, fresh: bool, **options: Unpack[ClientOptions]
+) -> Report:
     """Retry the messages with these ids at once, or all failed and failing messages to CLASS."""
     if discard and not ids:
         raise click.UsageError(f"--discard needs ids: `ww actor messages --failed {name}` lists them")
-    count = _with_class(name, options, lambda found: (found.discard if discard else found.retry)(*ids))
+    if discard and fresh:
+        raise click.UsageError("--discard deletes the messages, and --fresh runs them: choose one")
+    count = _with_class(
+        name, options, lambda found: found.discard(*ids) if discard else found.retry(*ids, fresh=fresh)
+    )
     if missing := max(len(set(ids)) - count, 0):
         note(f"no failed message has {missing} of these ids: see `ww actor messages --failed {name}`")
     action = "discarded" if discard else "retried"

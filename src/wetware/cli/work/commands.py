@@ -361,9 +361,12 @@ class RetryResult:
 )
 @queue_argument
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
+@click.option(
+    "--fresh", is_flag=True, allow_from_autoenv=False, help="Let the jobs' calls take effect again."
+)
 @client_options
 @json_option
-def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult | RerunFunctions:
+def retry(*, queue: str, keys: tuple[str, ...], fresh: bool, **options: Any) -> RetryResult | RerunFunctions:
     """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts.
 
     Cancelled jobs count as failed: remove those that must not run.
@@ -376,10 +379,12 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult |
             async with cluster_connection(reconnect=True, **options) as client:
                 # An ordinary queue may have this name too.
                 if await anext((await client.jobs(queue)).states(), None) is None:
+                    if fresh:
+                        raise click.UsageError("--fresh is for jobs: use `ww function restart`")
                     return await retry_functions(client, keys)
         async with _open_job_queue(queue, options) as jobs:
             await _note_jobs_that_have_not_failed(jobs, keys)
-            reasons = await jobs._requeue(keys)  # noqa: SLF001 - `retry` returns only their number
+            reasons = await jobs._requeue(keys, fresh=fresh)  # noqa: SLF001 - `retry` returns only their number
             return RetryResult(len(reasons), cancelled=sum(isinstance(each, Killed) for each in reasons))
 
     return asyncio.run(fetch())

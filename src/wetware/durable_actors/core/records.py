@@ -6,6 +6,7 @@
     actor/ACCOUNT/CLASS/trimmed/KEY         the key has events before its first, which must be deleted
     actor/ACCOUNT/CLASS/receipt/STAMP-ID    `Receipt`, and the result; its caller deletes it, or it expires
     actor/ACCOUNT/CLASS/held/ID             the same for a call that stored work or a message may repeat
+    actor/ACCOUNT/CLASS/held/SERIES/ID      `Receipt`, and the `Change` that such a call has made
     actor/ACCOUNT/CLASS/lock/KEY            a former owner still runs a turn; it ends with that node's lease
     actor-mail/ACCOUNT/ID                   `Message`, and the arguments
 
@@ -25,6 +26,7 @@ from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Final, NamedTuple, TypeVar
 
+from wetware.base.versions import Version
 from wetware.errors import LocalError
 from wetware.work.core.records import Record
 
@@ -32,6 +34,7 @@ __all__ = [
     "ACTOR_PREFIX",
     "FAILING_ATTEMPTS",
     "MAIL_PREFIX",
+    "Change",
     "ClassKeys",
     "ClassRecord",
     "Head",
@@ -50,6 +53,7 @@ ACTOR_PREFIX: Final = "actor/"
 MAIL_PREFIX: Final = "actor-mail/"
 FAILING_ATTEMPTS: Final = 5
 """After so many, a message is reported, and an error that its class lists is final."""
+_MAX_CHANGE_ARGUMENT_BYTES: Final = 200
 _CLASS_NAME: Final = re.compile(r"\w[\w.-]{0,63}")
 
 
@@ -114,7 +118,8 @@ class Receipt(Record):
 
     Attributes:
         raised, message: see `Reply`.
-        epoch, attempt: for an error, the attempt that has failed. Only later attempts may run.
+        epoch, attempt: the attempt that has failed, which only later ones may repeat; or one with a claim
+            that has changed nothing.
         claim, run: for a held receipt, the work that may repeat the call; see `WorkClaim`.
     """
 
@@ -124,6 +129,25 @@ class Receipt(Record):
     attempt: int = 0
     claim: str = ""
     run: str = ""
+
+
+class Change(NamedTuple):
+    """A call with which a job or a turn has changed something, for its retries (`retry.py`)."""
+
+    key: str
+    method: str
+    arguments: bytes
+
+    def content(self) -> bytes:
+        """Encode it, with as much of the arguments as an error shows. A key has no line break."""
+        return f"{self.key}\n{self.method}\n".encode() + self.arguments[:_MAX_CHANGE_ARGUMENT_BYTES]
+
+    @classmethod
+    def read(cls, content: bytes) -> Change:
+        """Decode it."""
+        key, _, rest = content.partition(b"\n")
+        method, _, arguments = rest.partition(b"\n")
+        return cls(key.decode(errors="replace"), method.decode(errors="replace"), arguments)
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +164,7 @@ class Message(Record):
         due: its earliest start, in seconds since the epoch.
         attempts, error: how often its method has failed, and the latest error.
         has_failed: whether it is parked: it is not retried, and holds no successor.
+        restarts: how often an operator has given its calls new ids.
     """
 
     name: str = ""
@@ -155,6 +180,12 @@ class Message(Record):
     attempts: int = 0
     error: str = ""
     has_failed: bool = False
+    restarts: int = 0
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 6) if self.restarts else None
 
     @property
     def needs_attention(self) -> bool:
@@ -164,7 +195,7 @@ class Message(Record):
     @property
     def run(self) -> str:
         """Distinguishes it from the messages that its name has had before, or will have."""
-        return f"{self.revision}/{self.position}"
+        return f"{self.revision}/{self.position}" + (f"/{self.restarts}" if self.restarts else "")
 
     def sent_at(self, version: int) -> int:
         """Return the revision of the commit that has sent it, given the version of its record.
@@ -219,6 +250,10 @@ class ClassKeys(NamedTuple):
     def head(self, key: str) -> str:
         """Return the key of a head. Its last character keeps a watch of "a" from reporting "ab"."""
         return f"{self.heads}{key}\0"
+
+    def changes(self, series: str) -> str:
+        """Return the prefix of the changes of a job or a turn. They are swept like its receipts."""
+        return f"{self.held}{series}/"
 
     def lock(self, key: str) -> str:
         """Return the key of a lock."""

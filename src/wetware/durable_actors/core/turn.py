@@ -9,7 +9,8 @@ depends on these rules alone, and neither on routing nor on clocks:
    message needs no receipt: its commit deletes its record, and expects that record's version.
 3. If another attempt may exist, the turn writes its receipt even if it has failed or changed nothing.
    Otherwise that attempt could commit after the caller has seen this one's reply.
-4. An error's receipt stops only the attempts up to its own, so a later one runs the method again.
+4. An error's receipt stops only the attempts up to its own, so a later one runs the method again. So does a
+   stale receipt of a call that has changed nothing, once the claim of its attempt has ended (`retry.py`).
 5. A receipt is deleted only when no attempt can commit without it. Usually, its caller has the reply to the
    only attempt that may have run. Otherwise `ClassRecord.swept` has passed the call's stamp by then, or for a
    call of stored work, the claim that each commit expects is gone for good.
@@ -28,6 +29,7 @@ from wetware.base.backoff import exponential_delay
 from wetware.base.guest_protocol.turns import MAX_EFFECTS, MAX_STATE_BYTES
 from wetware.durable_actors.core.records import (
     FAILING_ATTEMPTS,
+    Change,
     ClassKeys,
     ClassRecord,
     Head,
@@ -49,8 +51,9 @@ if TYPE_CHECKING:
     from wetware.work.core.call_keys import WorkClaim
 
 __all__ = ["DELETE_METHOD", "MAX_RETRY_SECONDS", "MAX_SPENT_RECEIPTS", "MAX_TURN_SECONDS", "RECEIPT_SECONDS"]
-__all__ += ["Awaited", "Origin", "Outcome", "Outgoing", "Reply", "Request", "Response", "Seen", "Status"]
+__all__ += ["Awaited", "Effect", "Origin", "Outcome", "Outgoing", "Reply", "Request", "Response", "Seen"]
 __all__ += [
+    "Status",
     "Writes",
     "after_sweep",
     "answer_without_running",
@@ -95,6 +98,11 @@ class Origin(NamedTuple):
         depth: the number of turns that are waiting for this call.
         holders: the keys that those turns hold, as `CLASS/KEY`.
         timeout: how long a turn's call waits for another turn of the key, in seconds.
+        series: the same for all attempts of the calling job or turn, whose changes are listed under it. It
+            is empty if no attempt compares its calls with those of the earlier ones.
+        stale_after: a receipt of an earlier claim is stale if it has no change, and a higher version than
+            this; 0 if none is.
+        must_be_known: whether the call is withheld, unless it has a receipt.
     """
 
     claim: WorkClaim | None = None
@@ -102,6 +110,9 @@ class Origin(NamedTuple):
     depth: int = 0
     holders: tuple[str, ...] = ()
     timeout: float = math.inf
+    series: str = ""
+    stale_after: int = 0
+    must_be_known: bool = False
 
 
 class Request(NamedTuple):
@@ -172,6 +183,21 @@ class Status(enum.IntEnum):
     """Its receipt may be gone, or its caller has lost its claim. No attempt can find out any more."""
 
 
+class Effect(enum.IntEnum):
+    """What a call that is `DONE` has done. The numbers are sent between nodes."""
+
+    NONE = 0
+    """It has run on the current state, and changed nothing."""
+    REPLAYED = 1
+    """It had changed nothing when it ran, and was answered from its receipt."""
+    CHANGED = 2
+    """It has changed its key, or another one through an awaited call, now or earlier."""
+    WITHHELD = 3
+    """It has not run; see `Origin.must_be_known`."""
+    DEAD_END = 4
+    """It has failed, and a repetition could be wrong; see `Awaited`."""
+
+
 class Response(NamedTuple):
     """The outcome of an attempt. `reason` explains any status but `DONE`, and `time` is for `RENEW`.
 
@@ -185,6 +211,7 @@ class Response(NamedTuple):
     reason: str = ""
     time: int = 0
     receipts: tuple[str, ...] = ()
+    effect: Effect = Effect.NONE
 
 
 class Outgoing(NamedTuple):
@@ -203,9 +230,13 @@ class Awaited(NamedTuple):
 
     Attributes:
         receipts: see `Response`.
+        has_changed: whether one of them has changed a key.
+        dead_end: why the turn must not run again if it fails; empty if it may.
     """
 
     receipts: tuple[str, ...] = ()
+    has_changed: bool = False
+    dead_end: str = ""
 
     def after_rerun(self) -> Awaited:
         """Return it for a turn that has run before. The calls of that run may still be on their way."""
@@ -222,6 +253,7 @@ class Outcome(NamedTuple):
     events: Sequence[bytes] = ()
     messages: Sequence[Outgoing] = ()
     cancelled: Sequence[str] = ()
+    is_as_loaded: bool = False
     awaited: Awaited = Awaited()
 
     @property
@@ -229,6 +261,15 @@ class Outcome(NamedTuple):
         """Whether it has any effect beside its reply."""
         has_effects = self.events or self.messages or self.cancelled or self.kept_events >= 0
         return not self.reply.raised and bool(self.state or self.is_deleted or has_effects)
+
+    @property
+    def effect(self) -> Effect:
+        """What it means for the caller's retries."""
+        if self.reply.raised and self.awaited.dead_end:
+            return Effect.DEAD_END
+        # A refusal by a new key stores that key, but can run again like any other.
+        own = self._replace(state=b"") if self.is_as_loaded else self
+        return Effect.CHANGED if own.changes_key or self.awaited.has_changed else Effect.NONE
 
 
 class Writes(NamedTuple):
@@ -293,15 +334,36 @@ def answer_without_running(request: Request, seen: Seen, now: float) -> Response
     if claim is not None and seen.version(claim.record) != claim.version:
         return Response(Status.EXPIRED, reason="the work that has made it was cancelled, or runs elsewhere")
     if (found := seen.items.get(_receipt_key(seen.keys, request))) is not None:
-        receipt, result = split(Receipt, found.value)
-        is_later = (request.origin.epoch, request.attempt) > (receipt.epoch, receipt.attempt)
-        if not (receipt.raised and is_later):
-            return Response(Status.DONE, Reply(result, receipt.raised, receipt.message))
+        if (response := _answer_from_receipt(request, seen.keys, found)) is not None:
+            return response
+    elif request.origin.must_be_known:
+        return Response(Status.DONE, effect=Effect.WITHHELD)
     if (renewal := renewal_for(request, seen, now)) is not None:
         return renewal
     if claim is None and request.stamp <= seen.record.swept:
         return Response(Status.EXPIRED, reason=f"it was first sent over {RECEIPT_SECONDS // 60} minutes ago")
     return None
+
+
+def _answer_from_receipt(request: Request, keys: ClassKeys, found: Item) -> Response | None:
+    receipt, result = split(Receipt, found.value)
+    origin = request.origin
+    if receipt.raised and (origin.epoch, request.attempt) > (receipt.epoch, receipt.attempt):
+        return None
+    effect = Effect.REPLAYED if receipt.raised or receipt.epoch else Effect.CHANGED
+    # Under the same claim, the run that has seen the old reply could still commit.
+    is_stale = origin.claim is not None and 0 < origin.stale_after < found.version < origin.claim.version
+    if is_stale and effect is Effect.REPLAYED:
+        return None
+    reply = Reply(result, receipt.raised, receipt.message)
+    return Response(Status.DONE, reply, receipts=_own_receipts(request, keys, effect), effect=effect)
+
+
+def _own_receipts(request: Request, keys: ClassKeys, effect: Effect) -> tuple[str, ...]:
+    records = [_receipt_key(keys, request)]
+    if request.origin.series and effect is Effect.CHANGED:
+        records.append(keys.changes(request.origin.series) + request.id)
+    return tuple(each.removeprefix(account_prefix(keys.account)) for each in records)
 
 
 def renewal_for(request: Request, seen: Seen, now: float) -> Response | None:
@@ -372,9 +434,13 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
         expected.append(claim.record)
     if request.message is None:
         expected.append(_receipt_key(keys, request))
-        put[_receipt_key(keys, request)] = _receipt_for(request, outcome.reply)
+        put[_receipt_key(keys, request)] = _receipt_for(request, outcome)
+        if claim is not None and request.origin.series and outcome.effect is Effect.CHANGED:
+            change = Change(request.key, request.method, request.arguments)
+            header = Receipt(claim=claim.record, run=claim.run)
+            put[keys.changes(request.origin.series) + request.id] = joined(header, change.content())
     elif claim is not None and outcome.reply.raised:
-        failed = _after_failure(request.message, claim.version, outcome.reply, now)
+        failed = _after_failure(request.message, claim.version, outcome, now)
         put[claim.record] = joined(failed, request.arguments)
     elif claim is not None:
         delete.append(claim.record)
@@ -405,9 +471,8 @@ def response_after(request: Request, seen: Seen, outcome: Outcome, writes: Write
     """Return the response to a turn that has committed `writes`."""
     receipts = outcome.awaited.receipts
     if writes is not None and request.message is None:
-        own = _receipt_key(seen.keys, request).removeprefix(account_prefix(seen.keys.account))
-        receipts = (own, *receipts)
-    return Response(Status.DONE, outcome.reply, receipts=receipts[:MAX_SPENT_RECEIPTS])
+        receipts = (*_own_receipts(request, seen.keys, outcome.effect), *receipts)
+    return Response(Status.DONE, outcome.reply, receipts=receipts[:MAX_SPENT_RECEIPTS], effect=outcome.effect)
 
 
 def after_sweep(request: Request, seen: Seen, writes: Writes, found: Mapping[str, Item]) -> Writes | None:
@@ -426,8 +491,10 @@ def after_sweep(request: Request, seen: Seen, writes: Writes, found: Mapping[str
     return writes._replace(expect=versions)
 
 
-def _receipt_for(request: Request, reply: Reply) -> bytes:
-    receipt = Receipt()
+def _receipt_for(request: Request, outcome: Outcome) -> bytes:
+    reply = outcome.reply
+    is_unchanged = request.origin.claim is not None and outcome.effect is Effect.NONE
+    receipt = Receipt(epoch=request.origin.epoch if is_unchanged else 0)
     result = reply.result
     if reply.raised:
         message = reply.message[:_MAX_STORED_ERROR_LENGTH]
@@ -438,10 +505,13 @@ def _receipt_for(request: Request, reply: Reply) -> bytes:
     return joined(receipt, result)
 
 
-def _after_failure(message: Message, version: int, reply: Reply, now: float) -> Message:
+def _after_failure(message: Message, version: int, outcome: Outcome, now: float) -> Message:
+    reply = outcome.reply
     error = reply.message if reply.message.startswith(reply.raised) else f"{reply.raised}: {reply.message}"
     if reply.is_listed_error:  # `raised` is only its built-in base
         error = failure_cause(reply.traceback, max_length=_MAX_STORED_ERROR_LENGTH) or error
+    if dead_end := outcome.awaited.dead_end:
+        error = f"not retried, because {dead_end}; {error}"
     return replace(
         message,
         first_version=message.sent_at(version),
@@ -449,7 +519,7 @@ def _after_failure(message: Message, version: int, reply: Reply, now: float) -> 
         error=error[:_MAX_STORED_ERROR_LENGTH],
         due=now + exponential_delay(message.attempts, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS),
         # Any other error may be an outage, after which the message must still run before its successors.
-        has_failed=reply.is_listed_error and message.attempts + 1 >= FAILING_ATTEMPTS,
+        has_failed=bool(dead_end) or (reply.is_listed_error and message.attempts + 1 >= FAILING_ATTEMPTS),
     )
 
 

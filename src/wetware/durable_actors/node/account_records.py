@@ -12,6 +12,7 @@ from wetware.kv.server import RESERVED_PREFIX
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 
+    from wetware.base.versions import Version
     from wetware.cluster.keys.identity import PeerId
     from wetware.kv.core.transaction import Item
     from wetware.kv.server import StoreService
@@ -83,6 +84,10 @@ class AccountRecords:
             if await self.commit(Writes(expect, {}, keys[first : first + _MAX_DELETIONS])) is not None:
                 return False
         return True
+
+    async def require_version(self, needs: Version | None, feature: str) -> None:
+        """See `StoreService.require_version`."""
+        await self._service.require_version(needs, feature)
 
     async def delete_receipts(self, receipts: Sequence[str]) -> None:
         """Delete `Response.receipts`."""

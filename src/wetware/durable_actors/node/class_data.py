@@ -174,7 +174,7 @@ class ClassData:
             await self._check_exists()
         return listed, next(reversed(items)).removeprefix(mail) if more else ""
 
-    async def settle(self, message_id: str, *, retry: bool) -> bool:
+    async def settle(self, message_id: str, *, retry: bool, is_fresh: bool = False) -> bool:
         """Retry or delete a message whose method has failed, and return whether there was one."""
         record = self._keys.mail + message_id
         found: Mapping[str, Item] | None = (await self._records.get([record]))[0]
@@ -183,9 +183,11 @@ class ClassData:
             message = None if item is None else self._own_message(item.value)
             if item is None or message is None or not (message.attempts or message.has_failed):
                 return False
-            renewed = joined(
-                replace(message, attempts=0, due=0.0, has_failed=False), split(Message, item.value)[1]
+            message = replace(
+                message, attempts=0, due=0.0, has_failed=False, restarts=message.restarts + is_fresh
             )
+            await self._records.require_version(message.needs if is_fresh else None, "a fresh retry")
+            renewed = joined(message, split(Message, item.value)[1])
             expect = {record: item.version}
             found = await self._records.commit(
                 Writes(expect, {record: renewed}) if retry else Writes(expect, {}, [record])

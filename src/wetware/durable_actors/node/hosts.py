@@ -162,7 +162,9 @@ class Hosts:
     ) -> RunningClass:
         """Run the turns that are routed to a replica on this node, until the result is closed."""
         caller = Caller(AccountActors(self, keys.account))
-        rights = ClassRights(keys.account, keys.name, grants, call_timeout, caller)
+        rights = ClassRights(
+            keys.account, keys.name, grants, call_timeout, caller, self.records(keys.account)
+        )
         pool = ProcessPool(launch, rights, settings.turn_timeout, partial(self._shrink_pools, keys.account))
         host = self._host(*keys)
         host.replicas[run] = LocalReplica(settings, pool)

@@ -19,12 +19,14 @@ from wetware.errors import LocalError, WetwareError
 from wetware.schema import actors_capnp as wire
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.durable_actors.core.turn import Request, Response
+    from wetware.durable_actors.node.attempt import Attempt
     from wetware.durable_actors.node.class_data import ClassData
     from wetware.durable_actors.node.hosts import AccountActors
+    from wetware.durable_actors.node.job_calls import JobCalls
     from wetware.work.core.call_keys import WorkClaim
     from wetware.work.node.call_numbers import CallNumbers
 
@@ -41,13 +43,18 @@ class ActorsServer(wire.Actors_Server):
     Args:
         actors: returns them. It raises if the account has lost its grant, or the node is stopping.
         report: implements `report`, given its arguments; None for a node's own program.
+        account: see `GrantedActor`.
     """
 
-    __slots__ = ("_actors", "_report")
+    __slots__ = ("_account", "_actors", "_report")
 
     def __init__(
-        self, actors: Callable[[], AccountActors], report: Callable[[str, str], Awaitable[str]] | None = None
+        self,
+        actors: Callable[[], AccountActors],
+        report: Callable[[str, str], Awaitable[str]] | None = None,
+        account: str = "",
     ) -> None:
+        self._account = account
         self._actors = actors
         self._report = report
 
@@ -57,18 +64,28 @@ class ActorsServer(wire.Actors_Server):
         numbers: CallNumbers,
         claim: WorkClaim | None,
         timeout: float | None,
+        attempt: Callable[[], Attempt] | None = None,
     ) -> Server:
         """Return the capability for a grant of stored work; see `AccountSession.actor_grant`."""
         from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
         from wetware.durable_actors.core.turn import Origin
         from wetware.durable_actors.granted import ActorGrant, DurableCalls, GrantedActor
 
-        durable = None if claim is None else DurableCalls(numbers, lambda: (Origin(claim, claim.version), 0))
+        durable = None
+        if claim is not None:
+            durable = DurableCalls(numbers, lambda: (Origin(claim, claim.version), 0), attempt)
         if timeout is None:
             timeout = OUTAGE_SECONDS if claim is None else WORK_OUTAGE_SECONDS
-        return GrantedActor(
-            Caller(_CheckedTransport(self._actors)), ActorGrant.read(stored), durable, timeout
-        )
+        caller = Caller(_CheckedTransport(self._actors))
+        granted = GrantedActor(caller, ActorGrant.read(stored), durable, timeout)
+        granted.account = self._account
+        return granted
+
+    def job_calls(self, classes: Iterable[object], claim: WorkClaim, *, follows_loss: bool) -> JobCalls:
+        """See `AccountSession.actor_attempt`."""
+        from wetware.durable_actors.node.job_calls import JobCalls
+
+        return JobCalls(self, self._actors(), classes, claim, follows_loss=follows_loss)
 
     async def call(self, *, request: wire.Request, context: object) -> wire.Actors_CallResults_Fields:
         from wetware.durable_actors.core.turn import Origin
@@ -116,6 +133,15 @@ class ActorsServer(wire.Actors_Server):
         context: object,
     ) -> wire.Actors_SettleResults_Fields:
         return {"found": await self._data(name).settle(_checked_cursor(id), retry=retry)}
+
+    async def restart(
+        self,
+        *,
+        name: str,
+        id: str,  # noqa: A002 - the schema's name
+        context: object,
+    ) -> wire.Actors_RestartResults_Fields:
+        return {"found": await self._data(name).settle(_checked_cursor(id), retry=True, is_fresh=True)}
 
     async def report(self, *, account: str, name: str, context: object) -> wire.Actors_ReportResults_Fields:
         from wetware.durable_actors.core.records import checked_class_name

@@ -16,6 +16,7 @@ import asyncio
 import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.base.guest_protocol.attempts import ATTEMPT_GRANT
 from wetware.base.guest_protocol.turns import (
     EVENTS_METHOD,
     MAX_DELAY_SECONDS,
@@ -29,6 +30,7 @@ from wetware.durable_actors.node.attempt import Attempt
 from wetware.durable_actors.wire import check_method, read_reply
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped
+from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
 from wetware.work.core.call_keys import CallKeys
 from wetware.work.core.records import RecordKey
@@ -37,8 +39,10 @@ from wetware.work.node.call_numbers import CallNumbers
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
+    from wetware.capnp.runtime import Server
     from wetware.durable_actors.caller import Caller
     from wetware.durable_actors.core.turn import Request, Seen
+    from wetware.durable_actors.node.account_records import AccountRecords
     from wetware.process.reasons import ExitReason
     from wetware.schema import actors_capnp as wire
 
@@ -70,6 +74,7 @@ class ClassRights(NamedTuple):
         grants: by the name of the capability, without its own class.
         call_timeout: see `Origin.timeout`.
         caller: makes the account's calls.
+        records: the account's records.
     """
 
     account: str
@@ -77,6 +82,7 @@ class ClassRights(NamedTuple):
     grants: Mapping[str, ActorGrant]
     call_timeout: float
     caller: Caller
+    records: AccountRecords
 
     def grant(self, variable: str) -> ActorGrant | None:
         """Return the grant with this name, if it is that of a durable actor."""
@@ -103,8 +109,8 @@ class TurnCalls:
         """Add to the latest turn's outcome what its calls have done."""
         return outcome if self._attempt is None else outcome._replace(awaited=self._attempt.awaited)
 
-    def capabilities(self) -> dict[str, GrantedActor]:
-        """Return the process's durable actors, by name."""
+    def capabilities(self) -> dict[str, Server]:
+        """Return the process's durable actors, and its `ATTEMPT_GRANT`, by name."""
         rights = self.rights
         held = {}
         for variable, grant in {**rights.grants, OWN_CLASS_GRANT: ActorGrant(rights.name)}.items():
@@ -112,7 +118,7 @@ class TurnCalls:
             durable = DurableCalls(numbers, self._origin, self._running_attempt)
             held[variable] = GrantedActor(rights.caller, grant, durable)
             held[variable].account = rights.account
-        return held
+        return {**held, ATTEMPT_GRANT: exported(self._report_failure)}
 
     def next_key(self, name: str, method: str, arguments: bytes) -> str:
         """See `CallKeys.next_key`."""
@@ -131,8 +137,14 @@ class TurnCalls:
         ), request.stamp
 
     def _running_attempt(self) -> Attempt:
-        self._attempt = self._attempt or Attempt()
+        request = self._running().request
+        if self._attempt is None:
+            classes = [self.rights.name, *(each.name for each in self.rights.grants.values())]
+            self._attempt = Attempt(self.rights.records, classes, request.origin.claim, request.id)
         return self._attempt
+
+    async def _report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
+        await self._running_attempt().report_failure(handlers, has_given_up)
 
     def _running(self) -> Turn:
         if self._turn is None:
@@ -237,6 +249,7 @@ class TurnProcess:
                 events=[bytes(each) for each in events],
                 messages=[self._allowed(each) for each in messages],
                 cancelled=[checked_key(each, "name") for each in cancelled],
+                is_as_loaded=results.is_as_loaded,
             )
         except (LocalError, PermissionError, AttributeError) as error:
             kind = "PermissionError" if isinstance(error, PermissionError) else "ValueError"

@@ -176,7 +176,7 @@ import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
-from wetware.guest import host, host_objects, job, loop, threads, unstarted  # noqa: E402
+from wetware.guest import attempt, host, host_objects, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
@@ -440,6 +440,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if environment and (JOB_VARIABLE, "1") in environment:
             environment.remove((JOB_VARIABLE, "1"))
             unstarted.watch()
+            attempt.watch()
             job.take_info(environment)
         if environment:
             os.environ.update(each for each in environment if each[0] != FILES_VARIABLE)
@@ -501,6 +502,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
             return None
     except SystemExit as end:
         code = exit_code(end)
+        attempt.note_failure(end)
     except BaseException as error:  # noqa: BLE001 - a program may raise anything
         code, out_of_memory = 1, is_out_of_memory(error)
         if is_interrupted := isinstance(error, KeyboardInterrupt):
@@ -512,8 +514,10 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         else:
             with import_order.library_first():
                 report(error, files, _RUNNER_FILENAME)
+        attempt.note_failure(error)
     del work
     end_program()
+    attempt.finish()
     if not code and (problem := unstarted.first_problem()):
         code = exit_code(SystemExit(problem))
     if not flush_output():

@@ -32,6 +32,7 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *(
+        "wetware/guest/attempt.py",
         "wetware/guest/host_objects.py",
         "wetware/spawn/calls/exports.py",
         "wetware/spawn/calls/proxy_method.py",

@@ -25,6 +25,7 @@ from wetware.base.steps import finish
 from wetware.base.typed_values.calls import encode_typed_call, take_shape, unpacking_arguments
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
+from wetware.guest import attempt
 from wetware.guest.host_objects import TYPED_GRANTS
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
@@ -134,6 +135,7 @@ class _TurnServer(Turns_Server):
             return results
         finally:
             turn.has_ended = True
+            attempt.finish()
             flush_output()
 
     async def _outcome(self, turn: Effects, call: _Call) -> Turns_RunResults_Fields:
@@ -186,6 +188,7 @@ class _TurnServer(Turns_Server):
         if after == before and not has_new_attributes:
             return _results(turn, reply, b"")
         results = _results(turn, reply, self._format.checked(actor, after))
+        results["is_as_loaded"] = after == before
         self._warn_if_large(turn, len(after))
         return results
 
@@ -197,6 +200,7 @@ class _TurnServer(Turns_Server):
             )
         offered = ExportedObject({name: getattr(turn.actor, name) for name in names}, ())
         offered.errors = self._errors
+        offered.on_error = attempt.note_failure
         arguments = _without_key(call.arguments) if call.has_key else call.arguments
         reply = await offered.invoke(
             turn.method, arguments, call.idempotency_key, is_creator=call.is_detailed
@@ -302,4 +306,5 @@ def main(classes: list[list[str]], modules: list[str], actor_grants: list[str]) 
         importlib.import_module(module)
     TYPED_GRANTS.update([OWN_CLASS_GRANT, *actor_grants])
     refuse_discarded_calls()
+    attempt.watch()
     asyncio.run(_serve(_TurnServer(kind, errors, modules)))

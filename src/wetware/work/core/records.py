@@ -290,6 +290,7 @@ class QueueConfig(Record):
         backoff, max_backoff: the first and the longest delay of a retry, in seconds; None for the default.
         blob: the CID of a large program file, in place of `source`.
         where: the placement conditions.
+        fresh_attempts: whether the calls of each attempt get new idempotency keys.
     """
 
     source: str | bytes = field(default="", metadata={"types": (str, bytes)})
@@ -306,6 +307,12 @@ class QueueConfig(Record):
     max_backoff: float | None = None
     blob: str = ""
     where: Sequence[str] = field(default_factory=list)
+    fresh_attempts: bool = False
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 6) if self.fresh_attempts else None
 
     @property
     def kind(self) -> str:

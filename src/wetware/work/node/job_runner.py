@@ -52,6 +52,7 @@ from wetware.work.core.records import (
     RecordKey,
     Task,
     has_actor_grant,
+    is_actor_grant,
 )
 from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
 from wetware.work.core.retries import request_line, requested_delay, retry_delay
@@ -235,6 +236,8 @@ class JobRunner(TaskRunner[Job]):
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
+        if (use := self._config_of_queue(place.queue)) is not None and use.fresh_attempts:
+            runs = replace(runs, instance=secrets.token_hex(16))
         runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.claimer.name, time.time())
         claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
@@ -297,6 +300,7 @@ class JobRunner(TaskRunner[Job]):
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         attempt.instance = runs.instance
+        attempt.follows_loss = len(runs.attempts) > 1 and not runs.attempts[-2][3]
         attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
@@ -350,6 +354,8 @@ class JobRunner(TaskRunner[Job]):
             error = describe_run_failure(result.reason, cause)
             if delay is None and requested_delay(result.reason, result.stderr_bytes) is not None:
                 error = f"not retried, because max_attempts is {use.tries}; {error}"
+            if attempt.actors is not None and attempt.actors.dead_end and not use.fresh_attempts:
+                delay, error = None, f"not retried, because {attempt.actors.dead_end}; {error}"
         runs = end_attempt(runs, error, time.time())
         if delay is not None or attempt.answering is not None:
             await attempt.store_output({str(place): version})
@@ -368,7 +374,9 @@ class JobRunner(TaskRunner[Job]):
         unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
         unwritten -= len(self.tasks_without_slot)
         await self._batches.wait_for_batch(unwritten, backlog=self.schedule.has_ready_tasks)
-        await self._store_result(place, version, task, packed, runs)
+        is_stored = await self._store_result(place, version, task, packed, runs)
+        if is_stored and result.ok and attempt.actors is not None:
+            attempt.actors.release()
 
     async def _load_run_inputs(
         self, place: RecordKey, task: Job, use: QueueConfig
@@ -445,8 +453,8 @@ class JobRunner(TaskRunner[Job]):
         runs: AttemptHistory,
         *,
         free: int = 0,
-    ) -> None:
-        """Replace a job's record with the job's result, provided that the record still has this version."""
+    ) -> bool:
+        """Replace a job's record with its result, if it still has this version. False may mean unknown."""
         done, old = place.sibling(DONE_PREFIX), place.sibling(EXPIRY_PREFIX)
         expect = {str(place): version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         put = {place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content(), done: result.content}
@@ -460,11 +468,12 @@ class JobRunner(TaskRunner[Job]):
         try:
             blobs = [*result.blobs, task.files] if task.files else result.blobs
             try:
-                await self.claimer.write_records(expect, put, delete, blobs)
+                return bool(await self.claimer.write_records(expect, put, delete, blobs))
             except WetwareError as error:  # the store is full, or a blob cannot be replicated
                 reason = Trapped(f"the job has ended, but its result could not be stored: {error}")
                 fallback = {**put, done: pack(reason, _job_input(task), begun=task.begun)}
                 await self._store_result_or_fallback(expect, put, fallback, delete, blobs)
+                return False
         finally:
             self._writing_results.discard(place)
 
@@ -526,9 +535,11 @@ async def _run(
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
     next_key = CallKeys.of_job(place, attempt.instance).next_key
-    claim = job_claim(place, attempt.version, attempt.instance)
+    if classes := [each.get("name") for each in (options.grants or {}).values() if is_actor_grant(each)]:
+        claim = job_claim(place, attempt.version, attempt.instance)
+        attempt.actors = node.actor_attempt(classes, claim, follows_loss=attempt.follows_loss)
     options = await resolve_spec(
-        node, options, next_key, waits=attempt.waits, job_account=place.account, claim=claim
+        node, options, next_key, waits=attempt.waits, job_account=place.account, attempt=attempt.actors
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     env = {**(options.env or {}), JOB_INFO_VARIABLE: json.dumps(info)}
