@@ -140,3 +140,18 @@ async def test_trimming_and_deleting_work_at_a_full_quota(cluster, monkeypatch):
     await rooms["filler"].close()
     await rooms["large"].say(50_000)
     assert {each.key: each.events async for each in rooms.keys()} == {"large": 3, "tiny": 0}  # noqa: SIM118
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_closed_client_leaves_its_receipts_to_the_sweeper(cluster, monkeypatch, caplog):
+    monkeypatch.setattr(spent_receipts, "PAUSE_SECONDS", 3600.0)
+    client = await cluster.connect("bob")
+    rooms = await client.actors.register(Room)
+    await rooms["a"].add()
+    await client.close()
+    spent = rooms._connection._spent
+    spent._flush()
+    await asyncio.gather(*spent._tasks)
+    assert len(await stored(cluster.nodes[0], "receipt")) == 1
+    assert [each for each in caplog.records if each.levelname == "ERROR"] == []

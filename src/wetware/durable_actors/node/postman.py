@@ -184,8 +184,6 @@ class Postman:
                     self._release(host.keys.account, response.receipts)
                 if reply.raised and not reply.traceback:  # its process may not have lived to log it
                     self._warn(host.keys, f"{letter.message.method} has failed: {reply.message!r:.500}")
-                    return
-            self._warnings.pop(host.keys, None)
         except BrokenError, ClosedError:
             pass
         except WetwareError as error:
