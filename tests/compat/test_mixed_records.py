@@ -1,6 +1,7 @@
 """A node of the previous release continues what a current node has written while both were in the cluster."""
 
 import contextlib
+import enum
 import json
 
 import pytest
@@ -125,6 +126,33 @@ async def test_old_node_continues_a_job_whose_changes_a_current_node_has_listed(
         result = await jobs.result("a", wait="8m")
         assert result.ok, result
         assert await client.actors["Tally"]["a"].add(0) == 1
+
+
+class Status(enum.Enum):
+    NEW = enum.auto()
+    PAID = enum.auto()
+
+
+class Order:
+    def pay(self):
+        self.status = Status.PAID
+
+    def read(self):
+        return self.status.name
+
+
+async def test_old_node_reads_a_state_from_the_upgrade_and_refuses_a_later_one(envs, tmp_path):
+    async with current_node_that_writes(envs, tmp_path) as client:
+        await (await client.actors.register(Order))["during"].pay()
+    with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data") as new:
+        async with client_of(new, tmp_path) as client:
+            await client.actors[Order]["after"].pay()
+        assert new.stop() == 0
+    async with old_node_alone(envs, tmp_path) as client:
+        orders = await client.actors.register(Order)
+        assert await orders["during"].read() == "PAID"
+        with pytest.raises(ValueError, match="a later version of wetware has saved this state"):
+            await orders["after"].pay()
 
 
 async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs, tmp_path):

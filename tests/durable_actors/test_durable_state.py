@@ -186,6 +186,39 @@ async def test_new_attributes_get_the_constructors_values_and_keep_them(node):
     assert await stamped.attributes() == {"id": first, "tags": ["new"]}
 
 
+class Credit:
+    def __init__(self):
+        self.credit = 0
+
+    def deposit(self, amount):
+        self.credit += amount
+
+
+class Balance:
+    def __init__(self):
+        self.balance = 0
+
+    def __setstate__(self, state):
+        if "credit" in state:
+            state = {"balance": state["credit"], "migrated": uuid.uuid4().hex}
+        vars(self).update(state)
+
+    def read(self):
+        return vars(self)
+
+
+@guest_test
+async def test_setstate_migrates_a_key_once(node):
+    account = (await node.actors.register(Credit))["a"]
+    await account.deposit(50)
+    await node.actors.register(Balance, name="Credit")
+    migrated = await account.read()
+    revision = await node.store.revision()
+    assert (migrated["balance"], "credit" in migrated) == (50, False)
+    assert await account.read() == migrated
+    assert await node.store.revision() == revision
+
+
 @pytest.fixture
 def application(monkeypatch):
     """Return a function that replaces the application's module, and gives its format and a new object."""
@@ -245,4 +278,4 @@ def test_stored_state_can_name_only_listed_types(application, named):
     with pytest.raises(RefusedEffectError, match="cannot load the stored state"):
         state_format.restore(cart, b"\x01" + pickle.dumps({"value": named}))
     with pytest.raises(RefusedEffectError, match="a later version"):
-        state_format.restore(cart, b"\x02")
+        state_format.restore(cart, b"\x03")

@@ -8,6 +8,7 @@ from __future__ import annotations
 import dataclasses
 import enum
 import inspect
+from collections import deque
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
@@ -31,6 +32,7 @@ _IMMUTABLE_MODULES: Final = frozenset(
     {"datetime", "decimal", "fractions", "re", "typing", "uuid", "zoneinfo"}
 )
 _IMMUTABLE_TYPES: Final = (type(None), int, float, complex, str, bytes, range, type, enum.Enum)
+_CONTAINERS: Final = (list, tuple, dict, set, frozenset, deque, bytearray)
 _STATELESS_CLASSES: Final = frozenset({"Logger", "RootLogger", "PurePosixPath", "GenericAlias", "UnionType"})
 
 
@@ -48,7 +50,7 @@ def check_durable(kind: object) -> type:
     except ValueError, NameError:  # a built-in base, or a type hint that cannot be resolved
         pass
     has_slots = any(vars(base).get("__slots__") for base in checked.__mro__)
-    if has_slots or not checked.__dictoffset__ or issubclass(checked, list | dict | set | tuple | bytearray):
+    if has_slots or not checked.__dictoffset__ or issubclass(checked, _CONTAINERS):
         raise LocalError(
             f"{name} has slots or extends a container, but only its attributes would be saved: make it a "
             "plain class or dataclass"

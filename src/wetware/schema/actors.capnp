@@ -124,12 +124,13 @@ interface Turns {
   # What a process of a class offers to its node. It has no state between two calls.
 
   run @0 (key :Text, state :Data, lastEvent :UInt64, method :Text, arguments :Data, idempotencyKey :Text,
-          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool)
+          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool, storesNames :Bool)
     -> (reply :Reply, state :Data, isDeleted :Bool, keptEvents :Int64 = -1, events :List(Data),
         messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool);
   # Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
   # one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
-  # state alone, which only has new attributes from the constructor.
+  # state alone, which only has new attributes from the constructor. Without `storesNames`, the new state must be
+  # readable for nodes of 0.5.0.
 
   struct Outgoing {
     grant @0 :Text;

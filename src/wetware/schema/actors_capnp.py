@@ -511,6 +511,7 @@ class Turns_RunParams(_rt.StructReader, size=(2, 5), id=0x8391c0accf564e48):
     is_read_only: _rt.Bool = _rt.at(65)
     is_detailed: _rt.Bool = _rt.at(66)
     is_message: _rt.Bool = _rt.at(67)
+    stores_names: _rt.Bool = _rt.at(68)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunParams_Builder:
         return _rt.new_message(Turns_RunParams_Builder, fields)
@@ -550,7 +551,8 @@ class Turns(_rt.Client, id=0x87a09816971b4958):
     def run(self, **params: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunResults_Promise:
         """Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
         one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
-        state alone, which only has new attributes from the constructor.
+        state alone, which only has new attributes from the constructor. Without `storesNames`, the new state must be
+        readable for nodes of 0.5.0.
         """
         ...
 class Turns_Server(_rt.Server, client=Turns):
@@ -559,7 +561,7 @@ class Turns_Server(_rt.Server, client=Turns):
     async def run(
         self, *, key: str, state: memoryview, last_event: int, method: str, arguments: memoryview,
         idempotency_key: str, has_key: bool, is_read_only: bool, is_detailed: bool, is_message: bool,
-        context: _rt.CallContext,
+        stores_names: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Turns_RunResults, Turns_RunResults_Fields]: ...
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
@@ -649,7 +651,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Turns_RunParams_Fields = _rt.TypedDict("Turns_RunParams_Fields", {
         "key": "str | None", "state": "_rt.Bytes | None", "last_event": "int", "method": "str | None",
         "arguments": "_rt.Bytes | None", "idempotency_key": "str | None", "has_key": "bool",
-        "is_read_only": "bool", "is_detailed": "bool", "is_message": "bool",
+        "is_read_only": "bool", "is_detailed": "bool", "is_message": "bool", "stores_names": "bool",
     }, total=False)
     Turns_RunResults_Fields = _rt.TypedDict("Turns_RunResults_Fields", {
         "reply": "Reply | Reply_Fields", "state": "_rt.Bytes", "is_deleted": "bool", "kept_events": "int",

@@ -10,10 +10,12 @@ import asyncio
 import contextlib
 import itertools
 import logging
+import math
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.versions import CURRENT_VERSION
 from wetware.cluster.keys.identity import PeerId
 from wetware.durable_actors.caller import Caller
 from wetware.durable_actors.core.records import ClassKeys
@@ -53,6 +55,7 @@ SWEEP_SECONDS: Final = 60.0
 _SWEEPS_PER_HELD_SWEEP: Final = 10
 """Held receipts have no order, so their sweep reads them all."""
 _UNLOCK_RETRY_SECONDS: Final = 0.5
+_VERSION_CHECK_SECONDS: Final = 1.0
 
 _log: Final = logging.getLogger("wetware.actors")
 
@@ -92,6 +95,8 @@ class Hosts:
         self._spent: dict[str, SpentReceipts] = {}  # by account
         self._pools: dict[ProcessPool, str] = {}  # each with its account
         self._duties: asyncio.Task[None] | None = None
+        self._was_upgraded: bool | None = None
+        self._next_version_check = -math.inf
 
     def records(self, account: str) -> AccountRecords:
         """Return an account's records."""
@@ -111,6 +116,15 @@ class Hosts:
 
     def _trusted_time(self) -> float | None:
         return time.time() if self._clock.is_clock_trustworthy() else None
+
+    async def _is_upgraded(self) -> bool:
+        """Return whether all nodes have this release. Only the first turns wait for their discovery."""
+        if (now := time.monotonic()) >= self._next_version_check:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None if self._was_upgraded is None else 0):
+                    self._was_upgraded = not await self.service.nodes_before(CURRENT_VERSION)
+            self._next_version_check = now + _VERSION_CHECK_SECONDS
+        return bool(self._was_upgraded)
 
     # --- replicas
     def set_replicas(self, account: str, name: str, replicas: Sequence[ReadyReplica]) -> None:
@@ -165,7 +179,8 @@ class Hosts:
         rights = ClassRights(
             keys.account, keys.name, grants, call_timeout, caller, self.records(keys.account)
         )
-        pool = ProcessPool(launch, rights, settings.turn_timeout, partial(self._shrink_pools, keys.account))
+        on_shortage = partial(self._shrink_pools, keys.account)
+        pool = ProcessPool(launch, rights, settings.turn_timeout, on_shortage, self._is_upgraded)
         host = self._host(*keys)
         host.replicas[run] = LocalReplica(settings, pool)
         self._pools[pool] = keys.account

@@ -183,7 +183,7 @@ class TurnProcess:
         self.is_usable = False
         self._launched.kill()
 
-    async def run(self, turn: Turn, timeout: float) -> Outcome:  # noqa: ASYNC109 - it is the turn's outcome
+    async def run(self, turn: Turn, timeout: float, *, stores_names: bool) -> Outcome:  # noqa: ASYNC109 - it is the turn's outcome
         """Run a turn. Raises `BrokenError` if the process has ended through no fault of that turn."""
         request, seen, is_read_only = turn
         was_used = self._has_run
@@ -203,6 +203,7 @@ class TurnProcess:
                     is_read_only=is_read_only,
                     is_detailed=request.is_detailed,
                     is_message=request.message is not None,
+                    stores_names=stores_names,
                 )
             outcome = self._outcome_of(results)
         except TimeoutError:

@@ -121,8 +121,10 @@ class _TurnServer(Turns_Server):
         is_read_only: bool,
         is_detailed: bool,
         is_message: bool,
+        stores_names: bool,
         context: object,  # noqa: ARG002 - the schema's
     ) -> Turns_RunResults_Fields:
+        self._format.stores_names = stores_names
         turn = Effects(key, method, last_event, is_read_only=is_read_only)
         call = _Call(bytes(state), bytes(arguments), idempotency_key, has_key, is_detailed)
         try:
@@ -182,10 +184,14 @@ class _TurnServer(Turns_Server):
         after = self._format.dump(actor)
         if turn.is_read_only:
             if after != before:
-                raise self._read_only_error(turn, before)
+                raise self._read_only_error(turn, before, after)
             return {"reply": reply}
         # A value from the constructor, such as the time, would otherwise be different in the next call.
-        if after == before and not has_new_attributes:
+        if (
+            after == before
+            and not has_new_attributes
+            and not self._format.is_outdated(actor, call.state, after)
+        ):
             return _results(turn, reply, b"")
         results = _results(turn, reply, self._format.checked(actor, after))
         results["is_as_loaded"] = after == before
@@ -213,13 +219,8 @@ class _TurnServer(Turns_Server):
             reply["message"] += f" ({turn.method} has not changed its key)"
         return cast("Reply_Fields", reply)
 
-    def _read_only_error(self, turn: Effects, before: bytes) -> RefusedEffectError:
-        original: object = object.__new__(self._kind)
-        self._format.restore(original, before)
-        contents = self._format.dump_each(original)
-        changed = [
-            name for name, now in self._format.dump_each(turn.actor).items() if now != contents.get(name)
-        ]
+    def _read_only_error(self, turn: Effects, before: bytes, after: bytes) -> RefusedEffectError:
+        changed = self._format.changes(turn.actor, before, after)
         what = ", ".join(f"self.{name}" for name in changed) or "the state"
         return RefusedEffectError(
             f"{turn.method} is read-only, but has changed {what}: leave that as it is, or remove "
