@@ -3,7 +3,6 @@
 import asyncio
 import dataclasses
 import sys
-import threading
 import time
 from decimal import Decimal
 
@@ -90,13 +89,6 @@ class Account:
     async def read_itself(self):
         self.balance = 0
         return await keyed.actor().read()
-
-    async def leave_a_task(self):
-        async def late():
-            await asyncio.sleep(0)
-            await keyed.actor("other").deposit(1)
-
-        asyncio.create_task(late())  # noqa: RUF006
 
     def spin(self):
         self.balance = sum(range(10**15))
@@ -298,16 +290,6 @@ async def test_cycles_and_deep_chains_end_with_an_error(node):
         await accounts["0"].relay(*"123456789")
 
 
-async def test_task_that_a_turn_leaves_is_cancelled_with_a_warning(node, capfd):
-    accounts = await node.actors.register(Account)
-    await accounts["a"].leave_a_task()
-    printed = []
-    await until(
-        lambda: printed.append(capfd.readouterr().err) or "has left tasks running" in "".join(printed)
-    )
-    assert await accounts["other"].deposit(0) == 100
-
-
 class Forgetful:
     def __init__(self):
         self.count = 0
@@ -344,48 +326,6 @@ async def test_alarm_with_a_unix_time_as_its_delay_is_refused(node):
     key = (await node.actors.register(Forgetful))["a"]
     with pytest.raises(RuntimeError, match="that is a Unix time"):
         await key.remind(time.time() + 60)
-
-
-LEFT = []
-"""What earlier turns of a process have left behind, as functions that let it run."""
-
-
-class Careless:
-    def leave(self, what):
-        loop = asyncio.get_running_loop()
-        if what == "timer":
-            timer = loop.call_later(3600, self.shout)
-            LEFT.append(timer.cancelled)
-        elif what == "callback":
-            future = loop.create_future()
-            future.add_done_callback(lambda _: self.shout())
-            LEFT.append(lambda: future.set_result(None))
-        else:
-            released = threading.Event()
-            thread = threading.Thread(target=lambda: (released.wait(), self.shout()))
-            thread.start()
-            LEFT.append(lambda: (released.set(), thread.join()))
-
-    def shout(self):
-        keyed.emit("of an earlier turn")
-
-    async def release(self):
-        outcome = LEFT.pop()()
-        await asyncio.sleep(0)
-        await asyncio.to_thread(keyed.emit, "its own")
-        return outcome
-
-
-@pytest.mark.parametrize("what", ["timer", "callback", "thread"])
-async def test_code_that_a_turn_leaves_cannot_act_on_the_next_key(node, capfd, what):
-    actors = await node.actors.register(Careless)
-    await actors["a"].leave(what)
-    outcome = await actors["b"].release()
-    assert [value async for _, value in actors["b"].events(follow=False)] == ["its own"]
-    assert what != "timer" or outcome is True
-    text = "after the end of leave" if what == "callback" else "has left a timer or a thread"
-    printed = []
-    await until(lambda: printed.append(capfd.readouterr().err) or text in "".join(printed))
 
 
 class Copier(Account):
@@ -574,7 +514,7 @@ async def test_constructor_that_needs_its_key_fails_only_the_calls_of_other_keys
         await numbers["seven"].get()
 
 
-@pytest.mark.parametrize("key", [7, "", "a\n", "é" * 129, None])
+@pytest.mark.parametrize("key", [7, "", "a\n", "\0", "\x7f", "\x85", "\ud800", "é" * 129, None])
 async def test_invalid_key_is_refused_at_the_lookup(node, key):
     with pytest.raises(LocalError, match="invalid key"):
         node.actors[Account][key]

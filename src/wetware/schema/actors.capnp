@@ -126,11 +126,11 @@ interface Turns {
   run @0 (key :Text, state :Data, lastEvent :UInt64, method :Text, arguments :Data, idempotencyKey :Text,
           hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool, storesNames :Bool)
     -> (reply :Reply, state :Data, isDeleted :Bool, keptEvents :Int64 = -1, events :List(Data),
-        messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool);
+        messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool, isSpent :Bool);
   # Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
   # one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
-  # state alone, which only has new attributes from the constructor. Without `storesNames`, the new state must be
-  # readable for nodes of 0.5.0.
+  # state alone, which only has new attributes from the constructor, or was migrated. Without `storesNames`, the
+  # new state must be readable for nodes of 0.5.0. With `isSpent`, the process must not get another turn.
 
   struct Outgoing {
     grant @0 :Text;

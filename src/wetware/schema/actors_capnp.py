@@ -529,6 +529,7 @@ class Turns_RunResults(_rt.StructReader, size=(2, 5), id=0x924f5d326d045056):
     messages: _rt.StructList[Turns_Outgoing, Turns_Outgoing_Builder, Turns_Outgoing_Fields] = _rt.at(3)
     cancelled: _rt.TextList = _rt.at(4)
     is_as_loaded: _rt.Bool = _rt.at(1)
+    is_spent: _rt.Bool = _rt.at(2)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunResults_Fields]) -> Turns_RunResults_Builder:
         return _rt.new_message(Turns_RunResults_Builder, fields)
@@ -551,8 +552,8 @@ class Turns(_rt.Client, id=0x87a09816971b4958):
     def run(self, **params: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunResults_Promise:
         """Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
         one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
-        state alone, which only has new attributes from the constructor. Without `storesNames`, the new state must be
-        readable for nodes of 0.5.0.
+        state alone, which only has new attributes from the constructor, or was migrated. Without `storesNames`, the
+        new state must be readable for nodes of 0.5.0. With `isSpent`, the process must not get another turn.
         """
         ...
 class Turns_Server(_rt.Server, client=Turns):
@@ -657,5 +658,5 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "reply": "Reply | Reply_Fields", "state": "_rt.Bytes", "is_deleted": "bool", "kept_events": "int",
         "events": "_rt.Iterable[_rt.Bytes]",
         "messages": "_rt.Iterable[Turns_Outgoing | Turns_Outgoing_Fields]", "cancelled": "_rt.Iterable[str]",
-        "is_as_loaded": "bool",
+        "is_as_loaded": "bool", "is_spent": "bool",
     }, total=False)

@@ -50,8 +50,8 @@ __all__ = ["ClassRights", "Launched", "Turn", "TurnCalls", "TurnProcess", "WornO
 
 _REASON_SECONDS: Final = 2.0
 """How long after a failed call a process may take to end by itself."""
-_LIFETIME_LIMITS: Final = frozenset({"cpu", DEADLINE, "output"})
-"""What earlier turns have used up too."""
+_LIFETIME_LIMITS: Final = frozenset({"cpu", DEADLINE, "memory", "output"})
+"""What earlier turns have used up too. A process's memory never shrinks."""
 
 
 class WornOutError(BrokenError):
@@ -213,7 +213,7 @@ class TurnProcess:
             return await self._outcome_of_loss(request.method, error, was_used=was_used)
         finally:
             self.calls.set_turn(None)
-        self.is_usable = outcome.reply.raised != "MemoryError"  # a module may be left half imported
+        self.is_usable = not results.is_spent
         return outcome
 
     async def _outcome_of_loss(self, method: str, error: WetwareError, *, was_used: bool) -> Outcome:

@@ -5,5 +5,5 @@ between turns, and has no access to the store: its node reads the state and comm
 
 `program.py` is the main function, and runs each turn. `state.py` has the stored format, and
 `named_values.py` its form for enums and records. `effects.py` collects what a method requests through
-`guest/keyed.py`.
+`guest/keyed.py`, and `leftovers.py` finds what it leaves behind.
 """

@@ -6,6 +6,7 @@ Invariants:
 2. A turn that fails returns no state and no effect.
 3. No task outlives its turn, where it would act in the name of the next key. A callback or a thread that
    does cannot use `keyed`.
+4. A turn fails if the application leaves work unfinished, or assigns to a class attribute (`leftovers.py`).
 
 Tests: `tests/durable_actors/test_durable_turns.py`.
 """
@@ -16,8 +17,6 @@ import asyncio
 import contextlib
 import importlib
 import reprlib
-import sys
-import threading
 from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, cast
 
 from wetware.base.guest_protocol.turns import MAX_STATE_BYTES, OWN_CLASS_GRANT, SHOW_METHOD
@@ -30,6 +29,7 @@ from wetware.guest.host_objects import TYPED_GRANTS
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.guest.turns.effects import TURN, Effects, RefusedEffectError
+from wetware.guest.turns.leftovers import Leftovers, warn
 from wetware.guest.turns.state import StateFormat
 from wetware.guest.unstarted import refuse_discarded_calls
 from wetware.schema.actors_capnp import Turns_Server
@@ -51,6 +51,7 @@ __all__ = ["main"]
 
 LARGE_STATE_BYTES: Final = 256 << 10
 """The size from which a state causes a warning."""
+_MAX_NAMED_LEFTOVERS: Final = 3
 _SHOWN: Final = reprlib.Repr()
 _SHOWN.maxdict = _SHOWN.maxlist = _SHOWN.maxset = _SHOWN.maxtuple = _SHOWN.maxdeque = 1000
 _SHOWN.maxstring = _SHOWN.maxother = _SHOWN.maxlong = 10_000
@@ -87,15 +88,16 @@ class _TurnServer(Turns_Server):
     def __init__(self, kind: type, errors: list[type[Exception]], modules: list[str]) -> None:
         self._kind = kind
         self._errors = tuple(errors)
-        self._modules = modules
         self._format = StateFormat(modules)
+        self._leftovers = Leftovers(modules, self._format.classes)
         OWN_CLASSES.update(self._format.unique_classes())
         self._methods = [name for name in offered_methods(kind, None) if not name.startswith("_")]
         self._has_warned_of_size = False
 
     async def try_constructor(self) -> None:
         """Exit with the error of a constructor that fails before it reads its key, and so for every key."""
-        trial, earlier_tasks = _Trial(), asyncio.all_tasks()
+        trial = _Trial()
+        self._leftovers.begin_turn()
         token = TURN.set(trial)
         try:
             with contextlib.suppress(_NeedsKey):
@@ -105,8 +107,8 @@ class _TurnServer(Turns_Server):
         finally:
             TURN.reset(token)
             trial.has_ended = True
-            await _cancel_tasks(earlier_tasks, trial.method)
-            _cancel_timers(trial, self._modules)
+            await self._leftovers.end_turn(trial)
+        self._leftovers.accept_process()
 
     async def run(
         self,
@@ -131,9 +133,15 @@ class _TurnServer(Turns_Server):
             # Its own task has its own context variables, and can use `asyncio.timeout` from its first line.
             results = await asyncio.create_task(self._outcome(turn, call))
             reply = cast("Reply_Fields", results["reply"])
+            # Only now, because saving runs the application's code too.
+            if (assigned := self._leftovers.assigned_attributes()) and not reply.get("raised"):
+                reply = cast("Reply_Fields", error_reply(_assignment_error(method, assigned[0])))
+                results = {"reply": reply}
             if is_message and reply.get("raised"):  # no caller gets this error
                 cause = reply.get("traceback") or f"{reply['raised']}: {reply['message']}"
-                _warn(f"the message {self._kind.__name__}[{key!r}].{method} has failed:\n{cause.rstrip()}")
+                warn(f"the message {self._kind.__name__}[{key!r}].{method} has failed:\n{cause.rstrip()}")
+            if self._leftovers.is_spent:
+                results["is_spent"] = True
             return results
         finally:
             turn.has_ended = True
@@ -158,11 +166,10 @@ class _TurnServer(Turns_Server):
         return {"reply": cast("Reply_Fields", reply)}
 
     async def _run_turn(self, turn: Effects, call: _Call) -> Turns_RunResults_Fields:
-        earlier_tasks = asyncio.all_tasks()
-        thread_count = threading.active_count()
+        self._leftovers.begin_turn()
         try:
             actor = self._kind()
-            has_new_attributes = not call.state or self._format.restore(actor, call.state)
+            is_adapted = not call.state or self._format.restore(actor, call.state)
             if turn.method == SHOW_METHOD:
                 shown = {name: _SHOWN.repr(value) for name, value in vars(actor).items()}
                 return {"reply": {"result": plain_data.encode(shown)}}
@@ -171,14 +178,15 @@ class _TurnServer(Turns_Server):
             turn.actor = actor
             reply = await self._invoke(turn, call)
         finally:
-            await _cancel_tasks(earlier_tasks, turn.method)
-            if _cancel_timers(turn, self._modules) or threading.active_count() > thread_count:
-                _warn(
-                    f"{turn.method} has left a timer or a thread, which cannot change its key: wait for it, "
-                    "or use `keyed.send` with a delay"
-                )
+            left = await self._leftovers.end_turn(turn)
         if reply.get("raised"):
             return {"reply": reply}
+        if left:
+            named = " and ".join(sorted(set(left))[:_MAX_NAMED_LEFTOVERS])
+            raise RefusedEffectError(
+                f"{turn.method} has left {named} unfinished, so it has changed nothing: wait for that, or "
+                "use `keyed.send` for later work"
+            )
         if turn.is_deleted:
             return _results(turn, reply, b"")
         after = self._format.dump(actor)
@@ -186,12 +194,8 @@ class _TurnServer(Turns_Server):
             if after != before:
                 raise self._read_only_error(turn, before, after)
             return {"reply": reply}
-        # A value from the constructor, such as the time, would otherwise be different in the next call.
-        if (
-            after == before
-            and not has_new_attributes
-            and not self._format.is_outdated(actor, call.state, after)
-        ):
+        # A value from the constructor or a migration, such as the time, would differ in the next call.
+        if after == before and not (is_adapted or self._format.is_outdated(actor, call.state, after)):
             return _results(turn, reply, b"")
         results = _results(turn, reply, self._format.checked(actor, after))
         results["is_as_loaded"] = after == before
@@ -230,11 +234,18 @@ class _TurnServer(Turns_Server):
     def _warn_if_large(self, turn: Effects, size: int) -> None:
         if size > LARGE_STATE_BYTES and not self._has_warned_of_size:
             self._has_warned_of_size = True
-            _warn(
+            warn(
                 f"the state of {self._kind.__name__}[{turn.key!r}] has {size} bytes, which each call loads "
                 f"and saves, and calls fail beyond {MAX_STATE_BYTES}: keep "
                 f"self.{self._format.largest_attribute(turn.actor)} in events (`keyed.emit`), or in more keys"
             )
+
+
+def _assignment_error(method: str, attribute: str) -> RefusedEffectError:
+    return RefusedEffectError(
+        f"{method} has assigned to the class attribute {attribute}, which is never saved, so it has changed "
+        "nothing: use an attribute of `self`, or keep a cache in a module's variable"
+    )
 
 
 def _results(turn: Effects, reply: Reply_Fields, state: bytes) -> Turns_RunResults_Fields:
@@ -255,36 +266,6 @@ def _without_key(arguments: bytes) -> bytes:
         return plain_data.encode([sent[0][1:], sent[1]])
     (args, named), _ = finish(unpacking_arguments(packed, Unpacker()))
     return encode_typed_call(args[1:], named)
-
-
-async def _cancel_tasks(earlier: set[asyncio.Task[object]], method: str) -> None:
-    """Cancel the tasks that a turn has left, and wait for them. The node kills a process that hangs here."""
-    while tasks := asyncio.all_tasks() - earlier:
-        if names := [getattr(task.get_coro(), "__qualname__", "") for task in tasks if not task.cancelling()]:
-            _warn(
-                f"{method} has left tasks running, which are cancelled ({', '.join(sorted(names))}): await "
-                "them, or use `keyed.send`"
-            )
-        for task in tasks:
-            task.cancel()
-        await asyncio.wait(tasks)
-
-
-def _cancel_timers(turn: Effects, modules: list[str]) -> bool:
-    """Cancel the timers that a turn has set for the application's functions. Return whether it had any."""
-    scheduled: list[asyncio.TimerHandle] = vars(asyncio.get_running_loop())["_scheduled"]
-    timers = [
-        timer
-        for timer in scheduled
-        if getattr(timer._callback, "__module__", "") in modules and timer._context.get(TURN) is turn  # type: ignore[attr-defined]  # noqa: SLF001 - private to asyncio
-    ]
-    for timer in timers:
-        timer.cancel()
-    return bool(timers)
-
-
-def _warn(text: str) -> None:
-    print(f"warning: {text}", file=sys.stderr)  # noqa: T201 - the class's log
 
 
 async def _serve(server: _TurnServer) -> None:
