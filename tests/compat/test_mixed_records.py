@@ -21,6 +21,7 @@ from versions import (
 from waiting import until
 
 from wetware.base.versions import OutdatedNodesError
+from wetware.errors import LocalError
 from wetware.kept.client import RelayedSandbox
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
@@ -144,6 +145,8 @@ class Order:
 async def test_old_node_reads_a_state_from_the_upgrade_and_refuses_a_later_one(envs, tmp_path):
     async with current_node_that_writes(envs, tmp_path) as client:
         await (await client.actors.register(Order))["during"].pay()
+        with pytest.raises(LocalError, match=r"the key 'a\\xa0b' needs wetware 0\.6 on all nodes"):
+            await client.actors[Order]["a\xa0b"].pay()
     with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data") as new:
         async with client_of(new, tmp_path) as client:
             await client.actors[Order]["after"].pay()

@@ -7,7 +7,8 @@ activation, eviction or rollback. A class is a service, whose replicas decide wh
 - The client: `client.py` has `actors` and a class, and `handle.py` one key. `caller.py` repeats a call until
   its outcome is known, and `spent_receipts.py` then has its stored reply deleted. `program.py` checks a class
   and builds its program, and `deployment.py` runs that as a service. `granted.py` is a key or a class as a
-  capability, `written_grant.py` its form as text, and `wire.py` converts requests.
+  capability, `written_grant.py` its form as text, and `wire.py` converts requests. `registered_classes.py`
+  keeps two classes of one name apart.
 - The decisions: `core/turn.py` has the rules on which safety depends, and `core/records.py` the stored form.
   `core/turn_queue.py` starts waiting calls, `core/routing.py` chooses a key's owner, and `core/inbox.py` the
   next message. `core/retry.py` compares the calls of a retried job or message with its earlier ones.

@@ -22,6 +22,7 @@ from wetware.durable_actors.core.turn import DELETE_METHOD, MAX_TURN_SECONDS, Re
 from wetware.durable_actors.deployment import ClassSettings, Deployment, ServiceDeployer
 from wetware.durable_actors.granted import ActorGrant, GrantedActor
 from wetware.durable_actors.handle import DurableActor, call_method
+from wetware.durable_actors.registered_classes import RegisteredClasses
 from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.durable_actors.wire import read_response, request_fields
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError, WetwareError
@@ -188,6 +189,7 @@ class Actors:
         self._connection = _Connection(requester, loop)
         self._caller = Caller(self._connection)
         self._deployer = deployer
+        self._registered = RegisteredClasses()
 
     def __getitem__(self, kind: type | str) -> ActorClass:
         return self.get(kind)
@@ -205,7 +207,7 @@ class Actors:
             errors: the exception classes that keep their class and fields, if `register` has listed them.
         """
         check_values({"typed": typed})
-        name = checked_class_name(kind.__name__ if isinstance(kind, type) else kind)
+        name = checked_class_name(self._registered.name_of(kind) if isinstance(kind, type) else kind)
         conventions = Conventions(typed=typed, errors=checked_errors(errors), secret=_SHOWS_DETAILS)
         return ActorClass(name, self._connection, self._caller, self._deployer, conventions)
 
@@ -227,7 +229,8 @@ class Actors:
 
         Args:
             kind: the class. Its source is sent as for an actor. Its constructor takes no arguments.
-            name: the name under which its keys are stored; by default that of the class.
+            name: the name under which its keys are stored; by default that of the class. It is needed to
+                replace a class of another module that this client has registered.
             replicas: how many replicas share its keys; by default the current number, or 1.
             where: the conditions that a node must meet to run a replica, such as "gpu=yes".
             turn_timeout: the time after which a call fails and its process is killed; at most five minutes.
@@ -247,7 +250,8 @@ class Actors:
             errors=errors,
             **spec,
         )
-        await self._deploy(deployment)
+        with self._registered.adding(kind, name):
+            await self._deploy(deployment)
         return self.get(deployment.name, errors=errors)
 
     async def _deploy(self, deployment: Deployment) -> None:

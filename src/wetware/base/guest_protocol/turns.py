@@ -42,6 +42,16 @@ def checked_key(key: object, what: str = "key") -> str:
     if not isinstance(key, str):
         raise LocalError(f"invalid {what} {key!r:.80}: use text, as in `str(...)`")
     text = str.__str__(key)  # the value of a `StrEnum`
-    if not text or len(text) > MAX_KEY_BYTES or not text.isprintable() or len(text.encode()) > MAX_KEY_BYTES:
-        raise LocalError(f"invalid {what} {text!r:.80}: use 1 to {MAX_KEY_BYTES} bytes of printable text")
+    if not text or len(text) > MAX_KEY_BYTES or _has_control(text) or len(text.encode()) > MAX_KEY_BYTES:
+        raise LocalError(
+            f"invalid {what} {text!r:.80}: use 1 to {MAX_KEY_BYTES} bytes of text without control characters "
+            "and surrogates"
+        )
     return text
+
+
+def _has_control(text: str) -> bool:
+    """Return whether text has a control character or a surrogate."""
+    return not text.isprintable() and any(
+        each < " " or "\x7f" <= each <= "\x9f" or "\ud800" <= each <= "\udfff" for each in text
+    )

@@ -15,7 +15,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.versions import CURRENT_VERSION
+from wetware.base.versions import CURRENT_VERSION, Version
 from wetware.cluster.keys.identity import PeerId
 from wetware.durable_actors.caller import Caller
 from wetware.durable_actors.core.records import ClassKeys
@@ -286,6 +286,8 @@ class AccountActors:
     async def send(self, next_attempt: Callable[[], Request]) -> Response:
         """See `Transport`."""
         request = next_attempt()
+        if not request.key.isprintable():  # an older owner would refuse it
+            await self._hosts.service.require_version(Version(0, 6), f"the key {request.key!r}")
         host = self._hosts.classes.get((self._account, request.name))
         response = None if host is None else await self._hosts.router.send(host, request)
         return response or await self._without_replica(request.name)
