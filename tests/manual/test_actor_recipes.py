@@ -110,6 +110,14 @@ async def main():
         BLOCK
         await jobs.add(["docs"])
         print((await jobs.result("docs", wait="10m")).stdout, await locks.show("build"))
+        await (await client.actors.register(InEuros, name="Wallet"))["ada"].fill()
+        assert await (await client.actors.register(Wallet))["ada"].balance() == 500
+
+class InEuros:
+    def fill(self):
+        self.euros = 5
+
+BLOCK
 
 async def stored(accounts, key):
     return key in [each.key async for each in accounts.keys()]
@@ -120,12 +128,12 @@ asyncio.run(main())
 
 @pytest.mark.recipe("guides/durable-actors.md")
 def test_durable_actors_are_operated_called_and_granted(reader, blocks):
-    account, room, events, grant, lock, queue = blocks
+    account, room, events, grant, lock, queue, wallet = blocks
     first = blocks_at("guides/durable-actors.md")[0].code
     reader.write("cart.py", first[: first.index("async def main")])
     reader.sh("ww start --detach --data node")
     assert "['tea']" in reader.sh(commands_at("guides/durable-actors.md#operate-it"))
-    assert reader.python(filled(DURABLE, account, room, lock, events, grant, queue)) == (
+    assert reader.python(filled(DURABLE, account, room, lock, events, grant, queue, wallet)) == (
         "{'balance': '130'}\n1 hello\n['tea', 'tea']\nrebuilding docs\n {'holder': 'None'}\n"
     )
 
