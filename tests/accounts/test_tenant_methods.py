@@ -345,7 +345,7 @@ def test_every_method_that_a_tenant_can_call_has_an_isolation_check():
 
 
 def actor_records(cluster, ada):
-    return AccountRecords(cluster.nodes[0].features.kv.store.service, ada.id, lambda: None)
+    return AccountRecords(cluster.nodes[0].features.kv.store.service, ada.id, lambda: None, None)
 
 
 async def create_objects(cluster, ada, tmp_path):

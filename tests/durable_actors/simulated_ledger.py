@@ -18,6 +18,11 @@ LISTED_FIELDS = b"fields"
 """The result of an error that the class lists."""
 
 
+def intended(name):
+    """Return an operation's name without the parts that differ between attempts, as the time does."""
+    return re.sub(r"@\d+", "", name)
+
+
 class Intent(NamedTuple):
     """The turn that a commit belongs to."""
 
@@ -35,6 +40,7 @@ class Sent:
     earliest: float
     incarnation: int
     failures: int = 0
+    listed_errors: int = 0
     has_failed: bool = False
 
 
@@ -73,8 +79,9 @@ class Ledger:
         self.first_event = defaultdict(lambda: 1)
         self.last_event = Counter()
         self.observed = set()
+        self.lost = set()  # the awaited calls whose outcome is unknown
         self.committed_at = {}  # the revision, by operation
-        self.last_change = Counter()  # likewise, by series
+        self.last_change = Counter()  # likewise, by the claim's run
         self._keyspace = keyspace
         self._keys = keys
         self._now = now
@@ -111,10 +118,10 @@ class Ledger:
         is_rerun = request.origin.stale_after and name not in self._changes
         self.require(name not in self.results or is_rerun, 2, f"{name} has committed twice")
         if outcome.changes_key:
-            intended = re.sub(r"@\d+$", "", name)  # the rest differs between attempts, as the time does
-            self.require(intended not in self._changes, 9, f"{name} has made a change twice")
-            self._changes |= {name, intended}
-            self.last_change[request.origin.series] = self._keyspace.revision
+            self.require(intended(name) not in self._changes, 9, f"{name} has made a change twice")
+            self._changes |= {name, intended(name)}
+            if request.origin.claim:
+                self.last_change[request.origin.claim.run] = self._keyspace.revision
         self.committed_at[name] = self._keyspace.revision
         self.results[name] = outcome.reply.result
         if outcome.changes_key or not request.origin.stale_after:
@@ -146,7 +153,8 @@ class Ledger:
         self.counts["void message"] += is_void
         if outcome.reply.raised:
             sent.failures += 1
-            sent.has_failed = sent.failures >= FAILING_ATTEMPTS and outcome.reply.result == LISTED_FIELDS
+            sent.listed_errors += outcome.reply.result == LISTED_FIELDS
+            sent.has_failed = sent.listed_errors >= FAILING_ATTEMPTS
             self.counts["failed message"] += sent.has_failed
         else:
             self.counts["message that has outlasted an outage"] += sent.failures > FAILING_ATTEMPTS
@@ -190,6 +198,11 @@ class Ledger:
         found = {name.decode(): message.has_failed for message, name in stored}
         expected = {name: sent.has_failed for name, sent in self.pending.items()}
         self.require(found == expected, 3, f"the stored messages are {found}, not {expected}")
+
+    def has_changed(self, request):
+        """Return whether a call has changed a key, itself or through an awaited call, or may have."""
+        name = intended(request.arguments.decode())
+        return any(each == name or each.startswith(f"{name}/") for each in self._changes | self.lost)
 
     # --- replies
     def record(self, request, output, called, returned):

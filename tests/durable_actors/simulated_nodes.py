@@ -5,11 +5,11 @@ import contextlib
 import contextvars
 from types import SimpleNamespace
 
-from simulated_ledger import LISTED_FIELDS, Intent
+from simulated_ledger import LISTED_FIELDS, Intent, intended
 from simulated_store import SimulatedStore
 
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
-from wetware.durable_actors.core.records import ClassKeys
+from wetware.durable_actors.core.records import ClassKeys, digest_of
 from wetware.durable_actors.core.turn import (
     MAX_TURN_SECONDS,
     Outcome,
@@ -23,6 +23,7 @@ from wetware.durable_actors.core.turn import (
 from wetware.durable_actors.deployment import ClassSettings
 from wetware.durable_actors.node import sweeper
 from wetware.durable_actors.node.account_records import AccountRecords
+from wetware.durable_actors.node.attempt import Attempt
 from wetware.durable_actors.node.class_data import ClassData
 from wetware.durable_actors.node.class_host import ClassHost, LocalReplica, Surroundings
 from wetware.durable_actors.node.postman import Postman
@@ -113,6 +114,30 @@ class ObservedHost(ClassHost):
         return await super()._time_out(call)
 
 
+def turn_calls(node, turn):
+    """Return what attributes awaited calls to a turn."""
+    calls = TurnCalls(ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, node.caller, node.host.records))
+    calls.set_turn(turn)
+    return calls
+
+
+def awaited_request(calls, key, method, arguments):
+    """Return a turn's next call."""
+    origin, stamp = calls._origin()
+    call_id = calls.next_key(key, method, arguments)
+    return Request(KEYS.name, key, method, arguments, call_id, stamp, origin=origin)
+
+
+async def awaited_call(node, calls, *call):
+    """Return the reply to a turn's next call."""
+    return await calls._running_attempt().call(awaited_request(calls, *call), OUTAGE_SECONDS)
+
+
+def job_attempt(node, claim):
+    """Return what makes the calls of a job's attempt."""
+    return Attempt(node.caller, node.host.records, [KEYS.name], digest_of(claim.record, claim.run))
+
+
 class Methods:
     """The pool of a replica. Two runs of one call differ in duration, effects and success."""
 
@@ -125,10 +150,7 @@ class Methods:
         return 1
 
     async def run(self, turn):
-        calls = TurnCalls(
-            ClassRights(*KEYS, {}, CALL_TIMEOUT_SECONDS, self._node.caller, self._node.host.records)
-        )
-        calls.set_turn(turn)
+        calls = turn_calls(self._node, turn)
         return calls.with_awaited(await self._run(turn, calls))
 
     async def _run(self, turn, calls):
@@ -140,7 +162,7 @@ class Methods:
         world.ledger.require(world.key_of[name] == request.key, 6, f"{name} has reached {request.key}")
         world.ledger.require(not seen.state or world.key_of[seen.state.decode()] == request.key, 6, name)
         await asyncio.sleep(3.0 if chance.random() < 0.1 else chance.uniform(0, 0.1))
-        if request.origin.depth < 2 and chance.random() < 0.15:
+        if request.origin.depth < 2 and chance.random() < (0.3 if request.origin.claim else 0.15):
             try:
                 async with asyncio.timeout(MAX_TURN_SECONDS):
                     await self._await_another_key(turn, calls)
@@ -187,15 +209,18 @@ class Methods:
     async def _await_another_key(self, turn, calls):
         world = self._world
         name = f"{turn.request.arguments.decode()}/awaited"
-        key = world.key_of.setdefault(name, self._chance.choice(world.keys))
-        origin, stamp = calls._origin()
-        call_id = calls.next_key(key, "write", b"")
-        request = Request(KEYS.name, key, "write", name.encode(), call_id, stamp, origin=origin)
+        key = world.key_of.setdefault(intended(name), self._chance.choice(world.keys))
+        if turn.request.origin.claim and self._chance.random() < 0.5:
+            name += f"@{turn.seen.revision}"
+        world.key_of[name] = key
+        request = awaited_request(calls, key, "write", name.encode())
+        world.ledger.lost.add(intended(name))
         try:
-            reply = await calls._running_attempt().call(request, self._node.caller, OUTAGE_SECONDS)
+            reply = await calls._running_attempt().call(request, OUTAGE_SECONDS)
         except WetwareError as error:
             world.on_lost_call(request, error)
         else:
+            world.ledger.lost.discard(intended(name))
             world.ledger.counts[f"awaited call: {reply.raised or 'ok'}"] += 1
             if not reply.raised:
                 world.ledger.on_result(request, reply.result)
@@ -276,11 +301,15 @@ class SimulatedNode:
         self.suspected = world.loop.create_future()
         self.lease = world.store.keyspace.grant_lease(Lease(10))
         self.store = NodeStore(self)
-        records = AccountRecords(SimpleNamespace(engine=lambda: self.store), KEYS.account, lambda: None)
+        service = SimpleNamespace(engine=lambda: self.store)
+        records = AccountRecords(service, KEYS.account, lambda: None, self._is_upgraded)
         self.host = ObservedHost(KEYS.name, records, Surroundings(name, self.clock, self._locked))
         self.caller = Caller(Network(world, self), self.clock)
         self.postman = Postman(self.store, {KEYS: self.host}, self.clock, world.release)
         self.delivering = world.spawn(self.postman.run())
+
+    async def _is_upgraded(self):
+        return self.world.is_upgraded
 
     def clock(self):
         return START_TIME + self.world.loop.time() + self.clock_error

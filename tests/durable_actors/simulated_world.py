@@ -7,14 +7,13 @@ from collections import Counter
 
 import virtual_time
 from simulated_ledger import Ledger
-from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode
+from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode, job_attempt
 from simulated_store import SimulatedStore
 
 from wetware.base.guest_protocol.attempts import WITHHELD
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core.records import ClassRecord, Receipt, account_prefix, digest_of, split
 from wetware.durable_actors.core.turn import DELETE_METHOD, RECEIPT_SECONDS, Origin, Request
-from wetware.durable_actors.node.attempt import Attempt
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.kv.server import RESERVED_PREFIX
@@ -57,6 +56,7 @@ class World:
         self.ledger = Ledger(self.store.keyspace, KEYS, self.loop.time)
         self.keys = ["a", "b", "c", "d"][: chance.randint(2, 4)]
         self.key_of = {}
+        self.is_upgraded = True
         self.runs = Counter()
         self.failure_rate = chance.choice([0.05, 0.15, 0.4])
         self.has_events = chance.random() < 0.7  # a key without events leaves no record when it is deleted
@@ -240,14 +240,13 @@ class World:
         node = self.chance.choice(list(self.nodes.values()))
         ledger = self.ledger
         claim = requests[0].origin.claim
-        series = digest_of(claim.run)
-        attempt = Attempt(node.host.records, [KEYS.name], claim, series)
-        last_change = ledger.last_change[series]
+        attempt = job_attempt(node, claim)
+        last_change = ledger.last_change[claim.run]
         for request in requests:
             name = request.arguments.decode()
             before = ledger.committed_at.get(name)
             try:
-                reply = await attempt.call(request, node.caller, OUTAGE_SECONDS)
+                reply = await attempt.call(request, OUTAGE_SECONDS)
             except WetwareError as error:
                 self.on_lost_call(request, error)
                 return
@@ -257,12 +256,20 @@ class World:
             if not reply.raised:
                 self.ledger.on_result(request, reply.result)
                 if request.method == "inspect" and before and last_change < before < claim.version:
-                    is_fresh = ledger.committed_at[name] > before or not attempt.retry.last_change < before
-                    ledger.require(is_fresh, 9, f"{name} has got a stale reply")
+                    is_fresh = ledger.committed_at[name] > before or not attempt.retry._last_change < before
+                    ledger.require(
+                        is_fresh or ledger.has_changed(request), 9, f"{name} has got a stale reply"
+                    )
             elif reply.raised == "ArithmeticError" and request.method != "read":
                 self.ledger.on_error(request)
                 is_own = int(reply.message) >= request.origin.epoch
-                self.ledger.require(is_own, 2, f"the retry of {request.arguments} has not run its method")
+                is_made_up_for = any(
+                    each[:3] == request[:3] and each is not request and ledger.has_changed(each)
+                    for each in requests
+                )
+                self.ledger.require(
+                    is_own or is_made_up_for, 2, f"the retry of {request.arguments} has not run its method"
+                )
 
     async def _watch(self, key):
         ledger = self.ledger

@@ -8,7 +8,8 @@
 6. A call reaches only its key, and a read-only one commits nothing. `test_capabilities.py` tests the handles.
 7. Planned changes fail no call and repeat no turn.
 8. After healing, every call ends, and receipts and locks drain.
-9. A retried job makes no change twice, even with other arguments, and gets no stale reply after its last one.
+9. A retried job or message makes no change twice, even with other arguments or through other keys. A job gets
+   no stale reply after its last change.
 """
 
 from collections import Counter
@@ -71,6 +72,11 @@ def writes_as_for_a_first_attempt(request, *others):
     return turn.writes_for(request._replace(is_repeated=False), *others)
 
 
+def writes_for_the_last_link(request, *others):
+    origin = request.origin._replace(links=request.origin.links[-1:])
+    return turn.writes_for(request._replace(origin=origin), *others)
+
+
 def error_receipt_with(**fields):
     """Return a change after which an error's receipt stops other attempts than the right ones."""
     real = turn._receipt_for
@@ -104,7 +110,9 @@ REMOVED_SAFEGUARDS = {
     "an error lets later runs pass": (error_receipt_with(epoch=1 << 60), {2}),
     "swept": ((sweeper, "replace", lambda record, swept: replace(record)), {1, 2}),
     "a repeated call keeps its receipt": ((Caller, "response_to", releasing_any_receipt), {1, 2}),
-    "a retry is compared": ((Retry, "on_call", lambda *_: False), {9}),
+    "a retry is compared": ((Retry, "add_earlier", lambda *_: None), {9}),
+    "a change is listed for all callers": ((class_host, "writes_for", writes_for_the_last_link), {9}),
+    "a change marks its key": ((turn, "_marks", lambda *_: {}), {9}),
     "a stale receipt is ignored": ((turn, "_receipt_for", receipt_as_for_a_change), {9}),
     "a job's claim": (without_expectation("work/"), {2}),
     "a message's claim": (without_expectation("actor-mail/"), {2, 4}),

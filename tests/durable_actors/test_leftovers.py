@@ -248,8 +248,8 @@ async def test_turn_runs_again_if_earlier_ones_may_have_filled_the_memory():
         return Limit("memory", None, 1)
 
     process = TurnProcess(Launched(SimpleNamespace(run=run), None, monitor), TurnCalls(None))
-    seen = SimpleNamespace(state=b"", head=SimpleNamespace(last=0))
+    seen = SimpleNamespace(state=b"", head=SimpleNamespace(last=0), is_upgraded=True)
     turn = Turn(Request("Order", "a", "page", b"", ""), seen, is_read_only=False)
-    assert "memory limit" in (await process.run(turn, 3600, stores_names=True)).reply.message
+    assert "memory limit" in (await process.run(turn, 3600)).reply.message
     with pytest.raises(WornOutError):
-        await process.run(turn, 3600, stores_names=True)
+        await process.run(turn, 3600)

@@ -283,7 +283,7 @@ async def test_call_fails_if_its_process_never_finishes_starting():
     async def launch(_calls):
         await asyncio.Event().wait()
 
-    pool = ProcessPool(launch, ClassRights(*KEYS, {}, 1.0, None, None), 1.0, lambda: None, None)
+    pool = ProcessPool(launch, ClassRights(*KEYS, {}, 1.0, None, None), 1.0, lambda: None)
     turn = Turn(Request(KEYS.name, "a", "write", b"", digest_of("id")), None, is_read_only=False)
     with pytest.raises(LimitError, match="has not loaded its class"):
         await asyncio.wait_for(pool.run(turn), 3600)

@@ -1,5 +1,6 @@
 """A retried job or message makes no change twice, and gets no stale refusal."""
 
+import asyncio
 import time
 
 import pytest
@@ -60,6 +61,19 @@ class Hall:
         except ConnectionError:
             await keyed.actor(key).release("ada")
             raise
+
+    async def book_and_leave_a_task(self, key):
+        async def hold():
+            try:
+                await asyncio.sleep(600)
+            except asyncio.CancelledError:
+                await keyed.actor(key).release("ada")
+                raise
+
+        await keyed.actor(key).book("ada")
+        if not await keyed.actor(key).allow():
+            asyncio.create_task(hold())  # noqa: RUF006 - the mistake that is tested
+            await asyncio.sleep(0)
 
     async def book_with_the_time(self, key):
         await keyed.actor(key).book("ada", time.time())
@@ -306,6 +320,7 @@ async def test_retried_message_gets_no_stale_refusal(node, monkeypatch):
     ("method", "reason", "seats"),
     [
         ("book_and_undo", "release may have undone book", []),
+        ("book_and_leave_a_task", "release may have undone book", []),
         ("book_with_the_time", "with other arguments", ["ada"]),
     ],
 )

@@ -28,14 +28,15 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.runtime import Server
     from wetware.client.remote import ProgramGiven, SpawnPurpose
+    from wetware.durable_actors.granted import GrantedActor
+    from wetware.durable_actors.node.attempt import Attempt
     from wetware.durable_actors.node.server import ActorsServer
     from wetware.process.handle import ProcessHandle
     from wetware.sandbox.running import EndedRun
     from wetware.schema.core_capnp import Volume
     from wetware.work.core.call_keys import WorkClaim
-    from wetware.work.node.actor_attempt import ActorAttempt
     from wetware.work.node.call_numbers import CallNumbers
-    from wetware.work.node.names import Accounts
+    from wetware.work.node.names import Accounts, ActorAttempt
 
 __all__ = ["WorkSession"]
 
@@ -80,13 +81,14 @@ class WorkSession(RemoteNode):
         numbers: CallNumbers,
         claim: WorkClaim | None,
         timeout: float | None,
+        attempt: ActorAttempt | None,
     ) -> Server:
-        return self._actors().granted(grant, numbers, claim, timeout)
+        granted = self._actors().granted(grant, numbers, claim, timeout, cast("Attempt | None", attempt))
+        cast("GrantedActor", granted).account = self._account
+        return granted
 
-    def actor_attempt(
-        self, classes: Iterable[object], claim: WorkClaim, *, follows_loss: bool
-    ) -> ActorAttempt:
-        return self._actors().job_calls(classes, claim, follows_loss=follows_loss)
+    def actor_attempt(self, classes: Iterable[object], claim: WorkClaim) -> ActorAttempt:
+        return self._actors().job_attempt(classes, claim)
 
     def _actors(self) -> ActorsServer:
         from wetware.durable_actors.node.server import ActorsServer

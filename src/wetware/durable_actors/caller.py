@@ -126,8 +126,12 @@ class Caller:
         """
         response = await self.response_to(request, outage_seconds)
         if response.receipts and not request.is_durable:
-            self._transport.release(response.receipts, len(response.reply.result))
+            self.release(response.receipts, len(response.reply.result))
         return response.reply
+
+    def release(self, receipts: Sequence[str], size: int = 0) -> None:
+        """See `Transport`."""
+        self._transport.release(receipts, size)
 
     async def response_to(self, request: Request, outage_seconds: float) -> Response:
         """Like `call`, but leave the receipts to a caller that knows when it can no longer run again."""
@@ -144,7 +148,7 @@ class Caller:
                 if is_open or is_lost or attempts.latest.is_repeated:
                     raise attempts.error(error) from None
                 raise
-            if response.status is Status.DONE:
+            if response.status in (Status.DONE, Status.OUTDATED):
                 # An earlier attempt may arrive at any time. Only the end of a claim would stop it.
                 is_open = attempts.latest.is_repeated and request.origin.claim is None
                 return response._replace(receipts=()) if is_open else response

@@ -86,7 +86,7 @@ class DurableActorsExtension(Extension):
         from wetware.durable_actors.node.server import ActorsServer
 
         report = partial(self._report, account, introduced=introduced)
-        return {ACTORS_CAPABILITY: ActorsServer(partial(self._actors_of, account), report, account.text)}
+        return {ACTORS_CAPABILITY: ActorsServer(partial(self._actors_of, account), report)}
 
     async def _report(self, account: PeerId, wanted: str, name: str, *, introduced: bool) -> str:
         import json

@@ -206,7 +206,7 @@ class GrantedActor(HostObject_Server):
         if attempt is None:
             reply = await self._caller.call(request, self._outage_seconds)
         else:
-            reply = await attempt.call(request, self._caller, self._outage_seconds)
+            reply = await attempt.call(request, self._outage_seconds)
         return {"result": reply.result, "raised": reply.raised, "message": reply.message}
 
 

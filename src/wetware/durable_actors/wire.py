@@ -11,6 +11,7 @@ from wetware.durable_actors.core.records import MAIL_PREFIX, checked_class_name
 from wetware.durable_actors.core.turn import (
     MAX_SPENT_RECEIPTS,
     Effect,
+    Link,
     Origin,
     Reply,
     Request,
@@ -32,9 +33,12 @@ __all__ += ["read_receipts", "read_response", "request_fields", "response_fields
 
 _ID_PATTERN: Final = re.compile("[0-9a-f]{32}")
 _RECEIPT_PATTERN: Final = re.compile(r"[\w.-]{1,64}/(receipt/[0-9]{20}-|held/([0-9a-f]{32}/)?)[0-9a-f]{32}")
+_LISTING_PATTERN: Final = re.compile(r"\w[\w.-]{0,63}/held/[0-9a-f]{32}/[0-9a-f]{32}")
+_MAX_CHANGE_BYTES: Final = 1000
 _MAX_NAME_LENGTH: Final = 80
 _MAX_MESSAGE_LENGTH: Final = 100_000
 _MAX_RUN_LENGTH: Final = 200
+_INVALID_ORIGIN: Final = "invalid origin of a call: upgrade the node that has sent it"
 
 
 def check_method(method: str, arguments: bytes | memoryview) -> None:
@@ -94,9 +98,13 @@ def origin_fields(origin: Origin) -> wire.Origin_Fields:
         "depth": origin.depth,
         "holders": origin.holders,
         "timeout": origin.timeout,
-        "series": origin.series,
+        "links": [
+            {"record": record, "change": change, "run": run, "epoch": epoch}
+            for record, change, run, epoch in origin.links
+        ],
         "stale_after": origin.stale_after,
         "must_be_known": origin.must_be_known,
+        "keeps_error": origin.keeps_error,
     }
 
 
@@ -105,14 +113,20 @@ def read_origin(sent: wire.Origin, account: str) -> Origin:
     claim = WorkClaim(sent.claim, sent.claim_version, sent.run[:_MAX_RUN_LENGTH]) if sent.claim else None
     own_records = (f"{WORK_PREFIX}{account}/", f"{MAIL_PREFIX}{account}/")
     is_foreign = claim is not None and not claim.record.startswith(own_records)
-    if sent.depth > MAX_DEPTH or is_foreign or (sent.series and not _ID_PATTERN.fullmatch(sent.series)):
-        raise LocalError("invalid origin of a call: upgrade the node that has sent it")
+    if sent.depth > MAX_DEPTH or is_foreign or len(sent.links) > sent.depth + 1:
+        raise LocalError(_INVALID_ORIGIN)
     # Only a turn's call has a timeout. An origin that was left out reads as zeros.
     timeout = sent.timeout if sent.depth and sent.timeout >= 0 else math.inf
     holders = tuple(sent.holders[:MAX_DEPTH])
-    return Origin(
-        claim, sent.epoch, sent.depth, holders, timeout, sent.series, sent.stale_after, sent.must_be_known
-    )
+    retry = tuple(map(_read_link, sent.links)), sent.stale_after, sent.must_be_known, sent.keeps_error
+    return Origin(claim, sent.epoch, sent.depth, holders, timeout, *retry)
+
+
+def _read_link(sent: wire.Origin_Link) -> Link:
+    is_valid = _LISTING_PATTERN.fullmatch(sent.record) and (not sent.run or _ID_PATTERN.fullmatch(sent.run))
+    if not is_valid or len(sent.change) > _MAX_CHANGE_BYTES:
+        raise LocalError(_INVALID_ORIGIN)
+    return Link(sent.record, bytes(sent.change), sent.run, sent.epoch)
 
 
 def response_fields(response: Response) -> wire.Response_Fields:
@@ -123,8 +137,8 @@ def response_fields(response: Response) -> wire.Response_Fields:
     reply: wire.Reply_Fields = {"result": result}
     if raised:
         reply |= {"raised": raised, "message": message, "traceback": traceback}
-    if not (response.receipts or response.effect):
-        return {"reply": reply}
+    if not response.receipts:
+        return {"reply": reply, "effect": int(response.effect)}
     return {"reply": reply, "receipts": " ".join(response.receipts), "effect": int(response.effect)}
 
 

@@ -45,7 +45,7 @@ class _Attempt:
 
     Attributes:
         handlers: the latest exceptions by their ids, each with the calls that were made while handling it.
-        causes: the calls of those that have led to the failure; None while nothing has failed.
+        causes: the calls of those that have led to the failure.
         withheld: the tasks whose calls are withheld.
         round: resolves when they try again, with whether the program was idle.
         passed: how many withheld calls have run or were cancelled.
@@ -53,7 +53,7 @@ class _Attempt:
 
     def __init__(self) -> None:
         self.handlers: dict[int, tuple[BaseException, deque[int]]] = {}
-        self.causes: list[deque[int]] | None = None
+        self.causes: list[deque[int]] = []
         self.has_given_up = False
         self.withheld: set[object] = set()
         self.round: asyncio.Future[bool] | None = None
@@ -114,17 +114,16 @@ def note_call(method: str, arguments: bytes) -> None:
 def note_failure(error: BaseException) -> None:
     """Note the exception that ends the job or the turn."""
     attempt = _current[0]
-    if IS_WATCHED[0] and attempt.causes is None and not (isinstance(error, SystemExit) and not error.code):
-        fatal = attempt.handlers.keys() & map(id, _chain(error)) if attempt.handlers else ()
-        attempt.causes = [attempt.handlers.pop(each)[1] for each in fatal]
+    fatal = attempt.handlers.keys() & map(id, _chain(error)) if attempt.handlers else ()
+    attempt.causes += [attempt.handlers.pop(each)[1] for each in fatal]
 
 
-def finish() -> None:
-    """End the job or the turn, and tell the node if its failure may rule out a retry."""
+def finish(*, has_failed: bool) -> None:
+    """End the job or the turn, and tell the node if its failure, of any kind, may rule out a retry."""
     if not IS_WATCHED[0]:
         return
     attempt, _current[0] = _current[0], _Attempt()
-    if attempt.causes is None:
+    if not has_failed:
         return
     # The failure has cancelled the other tasks, whose handlers may undo their work too.
     cancelled = [calls for error, calls in attempt.handlers.values() if type(error) is asyncio.CancelledError]

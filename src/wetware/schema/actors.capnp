@@ -37,9 +37,17 @@ struct Origin {
   depth @4 :UInt8;
   holders @5 :List(Text);
   timeout @6 :Float64;
-  series @7 :Text;
+  links @7 :List(Link);
   staleAfter @8 :UInt64;
   mustBeKnown @9 :Bool;
+  keepsError @10 :Bool;
+
+  struct Link {
+    record @0 :Text;
+    change @1 :Data;
+    run @2 :Text;
+    epoch @3 :UInt64;
+  }
 }
 
 struct Response {

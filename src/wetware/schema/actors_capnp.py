@@ -49,9 +49,23 @@ class Request(_rt.StructReader, size=(3, 5), id=0xd1194e5be3506740):
 class Request_Builder(Request, _rt.StructBuilder): __slots__ = ()
 class Request_Promise(_rt.PendingCall[Request]): __slots__ = ()
 
+class Origin_Link(_rt.StructReader, size=(1, 3), id=0x9c618fdf822f7845):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Origin_Link_Builder"
+    record: _rt.Text = _rt.at(0)
+    change: _rt.Data = _rt.at(1)
+    run: _rt.Text = _rt.at(2)
+    epoch: _rt.UInt64 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Origin_Link_Fields]) -> Origin_Link_Builder:
+        return _rt.new_message(Origin_Link_Builder, fields)
+class Origin_Link_Builder(Origin_Link, _rt.StructBuilder): __slots__ = ()
+class Origin_Link_Promise(_rt.PendingCall[Origin_Link]): __slots__ = ()
+
 class Origin(_rt.StructReader, size=(5, 4), id=0x80e53d30f7cc9918):
     """The job, function, message or turn that has made a call. Only nodes can state it."""
     __slots__ = ()
+    Link: _rt.TypeAlias = "Origin_Link"
     Builder: _rt.TypeAlias = "Origin_Builder"
     claim: _rt.Text = _rt.at(0)
     claim_version: _rt.UInt64 = _rt.at(0)
@@ -60,15 +74,17 @@ class Origin(_rt.StructReader, size=(5, 4), id=0x80e53d30f7cc9918):
     depth: _rt.UInt8 = _rt.at(16)
     holders: _rt.TextList = _rt.at(2)
     timeout: _rt.Float64 = _rt.at(3)
-    series: _rt.Text = _rt.at(3)
+    links: _rt.StructList[Origin_Link, Origin_Link_Builder, Origin_Link_Fields] = _rt.at(3)
     stale_after: _rt.UInt64 = _rt.at(4)
     must_be_known: _rt.Bool = _rt.at(136)
+    keeps_error: _rt.Bool = _rt.at(137)
     @staticmethod
     def new(**fields: _rt.Unpack[Origin_Fields]) -> Origin_Builder:
         return _rt.new_message(Origin_Builder, fields)
 class Origin_Builder(Origin, _rt.StructBuilder):
     __slots__ = ()
     init_holders: _rt.InitList[str] = _rt.init("holders")
+    init_links: _rt.InitList[Origin_Link_Builder] = _rt.init("links")
 class Origin_Promise(_rt.PendingCall[Origin]): __slots__ = ()
 
 class Response(_rt.StructReader, size=(2, 3), id=0xca89ad4eac657553):
@@ -573,10 +589,14 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "name": "str", "key": "str", "method": "str", "arguments": "_rt.Bytes", "id": "str", "stamp": "int",
         "attempt": "int", "is_repeated": "bool", "has_key": "bool", "is_detailed": "bool",
     }, total=False)
+    Origin_Link_Fields = _rt.TypedDict("Origin_Link_Fields", {
+        "record": "str", "change": "_rt.Bytes", "run": "str", "epoch": "int",
+    }, total=False)
     Origin_Fields = _rt.TypedDict("Origin_Fields", {
         "claim": "str", "claim_version": "int", "run": "str", "epoch": "int", "depth": "int",
-        "holders": "_rt.Iterable[str]", "timeout": "float", "series": "str", "stale_after": "int",
-        "must_be_known": "bool",
+        "holders": "_rt.Iterable[str]", "timeout": "float",
+        "links": "_rt.Iterable[Origin_Link | Origin_Link_Fields]", "stale_after": "int",
+        "must_be_known": "bool", "keeps_error": "bool",
     }, total=False)
     Response_Fields = _rt.TypedDict("Response_Fields", {
         "status": "int", "reply": "Reply | Reply_Fields", "reason": "str", "time": "int", "receipts": "str",

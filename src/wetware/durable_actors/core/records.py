@@ -7,6 +7,7 @@
     actor/ACCOUNT/CLASS/receipt/STAMP-ID    `Receipt`, and the result; its caller deletes it, or it expires
     actor/ACCOUNT/CLASS/held/ID             the same for a call that stored work or a message may repeat
     actor/ACCOUNT/CLASS/held/SERIES/ID      `Receipt`, and the `Change` that such a call has made
+    actor/ACCOUNT/CLASS/held/HASH           `Receipt`, and the last run of a turn that has changed a key
     actor/ACCOUNT/CLASS/lock/KEY            a former owner still runs a turn; it ends with that node's lease
     actor-mail/ACCOUNT/ID                   `Message`, and the arguments
 
@@ -22,6 +23,7 @@ Tests: `tests/durable_actors/`.
 from __future__ import annotations
 
 import re
+import struct
 from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Final, NamedTuple, TypeVar
@@ -52,8 +54,9 @@ _Header = TypeVar("_Header", bound=Record)
 ACTOR_PREFIX: Final = "actor/"
 MAIL_PREFIX: Final = "actor-mail/"
 FAILING_ATTEMPTS: Final = 5
-"""After so many, a message is reported, and an error that its class lists is final."""
+"""After so many, a message is reported. So many with an error that its class lists are final."""
 _MAX_CHANGE_ARGUMENT_BYTES: Final = 200
+_CHANGE_NUMBERS: Final = struct.Struct(">I??")
 _CLASS_NAME: Final = re.compile(r"\w[\w.-]{0,63}")
 
 
@@ -118,8 +121,8 @@ class Receipt(Record):
 
     Attributes:
         raised, message: see `Reply`.
-        epoch, attempt: the attempt that has failed, which only later ones may repeat; or one with a claim
-            that has changed nothing.
+        epoch, attempt: the attempt that has failed, which only later ones may repeat; or a compared one that
+            has changed nothing.
         claim, run: for a held receipt, the work that may repeat the call; see `WorkClaim`.
     """
 
@@ -132,22 +135,38 @@ class Receipt(Record):
 
 
 class Change(NamedTuple):
-    """A call with which a job or a turn has changed something, for its retries (`retry.py`)."""
+    """A call with which a job or a turn has changed something, for its retries (`retry.py`).
 
+    Attributes:
+        name, key, method, arguments: the call. Only as much of the arguments is stored as an error shows.
+        checksum: its `call_checksum`.
+        follows_error: whether its caller had seen an earlier call of that key and method fail.
+        is_undone: whether a later call may have undone it.
+    """
+
+    name: str
     key: str
     method: str
     arguments: bytes
+    checksum: int
+    follows_error: bool = False
+    is_undone: bool = False
 
     def content(self) -> bytes:
-        """Encode it, with as much of the arguments as an error shows. A key has no line break."""
-        return f"{self.key}\n{self.method}\n".encode() + self.arguments[:_MAX_CHANGE_ARGUMENT_BYTES]
+        """Encode it. Its flags do not affect the size."""
+        names = f"{self.name}\n{self.key}\n{self.method}\n".encode()
+        numbers = _CHANGE_NUMBERS.pack(self.checksum, self.follows_error, self.is_undone)
+        return numbers + names + self.arguments[:_MAX_CHANGE_ARGUMENT_BYTES]
 
     @classmethod
     def read(cls, content: bytes) -> Change:
-        """Decode it."""
-        key, _, rest = content.partition(b"\n")
-        method, _, arguments = rest.partition(b"\n")
-        return cls(key.decode(errors="replace"), method.decode(errors="replace"), arguments)
+        """Decode it. Raises `LocalError`."""
+        try:
+            name, key, method, arguments = content[_CHANGE_NUMBERS.size :].split(b"\n", 3)
+            numbers = _CHANGE_NUMBERS.unpack_from(content)
+            return cls(name.decode(), key.decode(), method.decode(), arguments, *numbers)
+        except ValueError:
+            raise LocalError(f"the stored change {content!r:.80} is damaged: retry with --fresh") from None
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +184,7 @@ class Message(Record):
         attempts, error: how often its method has failed, and the latest error.
         has_failed: whether it is parked: it is not retried, and holds no successor.
         restarts: how often an operator has given its calls new ids.
+        listed_errors: how many of its attempts have raised an error that the class lists; 0 if parked.
     """
 
     name: str = ""
@@ -181,11 +201,12 @@ class Message(Record):
     error: str = ""
     has_failed: bool = False
     restarts: int = 0
+    listed_errors: int = 0
 
     @property
     def needs(self) -> Version | None:
         """See `Record`."""
-        return Version(0, 6) if self.restarts else None
+        return Version(0, 6) if self.restarts or self.listed_errors else None
 
     @property
     def needs_attention(self) -> bool:

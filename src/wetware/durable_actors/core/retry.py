@@ -2,17 +2,18 @@
 
 A call's id depends on its arguments, so its receipt alone stops only an identical call. Invariants:
 
-1. A call that an earlier attempt has not made is withheld while a committed call of the same method and key
-   has not been repeated, unless this attempt has read that key. It is probably that call, with the time or a
-   random value among its arguments.
+1. A call that has changed nothing so far is withheld while a committed call of the same method and key has
+   not been repeated, unless this attempt has read that key. It is probably that call, with the time or a
+   random value among its arguments. After a read, only a committed call with the same arguments counts.
 2. An earlier call that has changed nothing is answered as before if a change has followed it, so that the
    program reaches that change again. Otherwise it runs again, so that a refusal is not stale.
-3. An attempt that has changed a key, and then again while it handled its fatal exception, has no successor:
+3. An earlier error runs again, unless such a committed call has followed it, as in a program's retry loop.
+4. An attempt that has changed a key, and then again while it handled its fatal exception, has no successor:
    that would get the first change's receipt, although the second may have undone it.
-4. Whatever the program sends or reports, it can only stop its own retries, and the memory here is bounded by
+5. Whatever the program sends or reports, it can only stop its own retries, and the memory here is bounded by
    `MAX_COUNTED_CALLS`, and by the stored changes.
 
-Tests: `tests/durable_actors/test_retries.py` and `test_durable_simulation.py`.
+Tests: `tests/durable_actors/test_retries.py`, `test_retry_histories.py` and `test_durable_simulation.py`.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from wetware.base.guest_protocol.attempts import WITHHELD, call_checksum
 from wetware.durable_actors.core.call_text import describe_arguments
+from wetware.durable_actors.core.records import Change
 from wetware.durable_actors.core.turn import Effect, Reply
 from wetware.work.core.call_keys import MAX_COUNTED_CALLS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
-    from wetware.durable_actors.core.records import Change
-    from wetware.durable_actors.core.turn import Request, Response
+    from wetware.durable_actors.core.turn import Origin, Request, Response
 
 __all__ = ["Retry"]
 
@@ -42,8 +43,8 @@ class _Target(NamedTuple):
     method: str
 
     @classmethod
-    def of(cls, request: Request) -> _Target:
-        return cls(request.name, request.key, request.method)
+    def of(cls, call: Request | Change) -> _Target:
+        return cls(call.name, call.key, call.method)
 
     def __str__(self) -> str:
         return f"{self.name}[{self.key!r:.60}].{self.method}"
@@ -53,26 +54,42 @@ class Retry:
     """What one attempt knows. The first attempt is one without earlier changes.
 
     Attributes:
-        last_change: the revision of the latest earlier change; 1 if there is none.
         dead_end: why no further attempt may follow a failure of this one; empty if one may.
     """
 
     def __init__(self) -> None:
-        self.last_change = 1
         self.dead_end = ""
-        self._unrepeated: dict[_Target, dict[str, bytes]] = {}  # the arguments of earlier changes, by id
+        self._last_change = 1  # the revision of the latest earlier change
+        self._earlier: set[str] = set()
+        self._unrepeated: dict[_Target, dict[str, Change]] = {}  # by id
+        self._unrepeated_calls = Counter[tuple[_Target, int]]()  # by checksum
+        self._unrepeated_after_errors = Counter[_Target]()
         self._changes: dict[str, tuple[_Target, int | None]] = {}  # in order, with this attempt's checksums
         self._read_keys: set[tuple[str, str]] = set()
+        self._failed_targets: set[_Target] = set()
         self._withheld: dict[tuple[_Target, int], list[str]] = {}  # the ids, by target and checksum
         self._withheld_count = 0
         self._resent: set[str] = set()
 
-    def add_earlier(self, name: str, call_id: str, change: Change, revision: int) -> None:
-        """Add a change that an earlier attempt has committed in the class `name`."""
-        target = _Target(name, change.key, change.method)
-        self._unrepeated.setdefault(target, {})[call_id] = change.arguments
+    @property
+    def has_changed(self) -> bool:
+        """Whether this attempt or an earlier one may have changed a key."""
+        return bool(self._changes)
+
+    def add_earlier(self, call_id: str, change: Change, revision: int) -> None:
+        """Add a change that an earlier attempt has committed."""
+        if call_id in self._earlier:  # the list is read again after an outage
+            return
+        target = _Target.of(change)
+        self._earlier.add(call_id)
+        self._unrepeated.setdefault(target, {})[call_id] = change
+        self._count_unrepeated(change, 1)
         self._changes[call_id] = target, None
-        self.last_change = max(self.last_change, revision)
+        self._last_change = max(self._last_change, revision)
+
+    def _count_unrepeated(self, change: Change, step: int) -> None:
+        self._unrepeated_calls[_Target.of(change), change.checksum] += step
+        self._unrepeated_after_errors[_Target.of(change)] += step * change.follows_error
 
     def take_withheld_id(self, request: Request) -> str | None:
         """Return the id of a withheld call that the program sends again, which must not count as another."""
@@ -91,31 +108,51 @@ class Retry:
         if len(self._read_keys) < MAX_COUNTED_CALLS:
             self._read_keys.add((name, key))
 
-    def on_call(self, request: Request) -> bool:
-        """Note a call. Return True if it may run only if an earlier attempt has made it (invariant 1)."""
+    def on_call(self, request: Request) -> tuple[Origin, Change]:
+        """Note a call. Return its origin with the conditions for running it, and the form that lists it."""
         target = _Target.of(request)
+        checksum = call_checksum(request.method, request.arguments)
         # Until its response says otherwise, it counts as a change: the program may not wait for that.
         if self._changes.pop(request.id, None) or len(self._changes) < MAX_COUNTED_CALLS:
-            self._changes[request.id] = target, call_checksum(request.method, request.arguments)
+            self._changes[request.id] = target, checksum
         # A read during its wait has not decided its arguments.
         is_informed = (request.name, request.key) in self._read_keys and request.id not in self._resent
         self._resent.discard(request.id)
-        unrepeated = self._unrepeated.get(target)
-        if not unrepeated or unrepeated.pop(request.id, None) is not None:
-            return False
-        return not is_informed
+        unrepeated = self._unrepeated.get(target, {})
+        if (listed := unrepeated.pop(request.id, None)) is not None:
+            self._count_unrepeated(listed, -1)
+        has_rival = bool(self._unrepeated_calls[target, checksum] if is_informed else unrepeated)
+        keeps_error = has_rival and self._unrepeated_after_errors[target] > 0
+        origin = request.origin._replace(
+            stale_after=self._last_change,
+            must_be_known=keeps_error or (has_rival and listed is None),
+            keeps_error=keeps_error,
+        )
+        return origin, Change(*target, request.arguments, checksum, target in self._failed_targets)
 
     def on_response(self, request: Request, response: Response) -> Reply:
         """Note the response to a call, and return the reply for the program."""
         if response.effect is not Effect.CHANGED:
-            self._changes.pop(request.id, None)
-        if response.effect is Effect.NONE and not response.reply.raised:
-            self.on_read(request.name, request.key)
-        elif response.effect is Effect.DEAD_END:
-            self.dead_end = self.dead_end or f"{_Target.of(request)} cannot be repeated"
-        elif response.effect is Effect.WITHHELD:
+            self.on_no_change(request)
+        if response.effect is Effect.WITHHELD:
             return self._withhold(request)
+        if response.effect is Effect.DEAD_END:
+            self.dead_end = self.dead_end or f"{_Target.of(request)} cannot be repeated"
+        if response.reply.raised:
+            self.on_error(request)
+        elif response.effect is Effect.NONE:
+            self.on_read(request.name, request.key)
         return response.reply
+
+    def on_no_change(self, request: Request) -> None:
+        """Note that a call has changed nothing in this attempt, and never will."""
+        if request.id not in self._earlier:
+            self._changes.pop(request.id, None)
+
+    def on_error(self, request: Request) -> None:
+        """Note that the program has seen a call fail, or has stopped waiting for it."""
+        if len(self._failed_targets) < MAX_COUNTED_CALLS:
+            self._failed_targets.add(_Target.of(request))
 
     def _withhold(self, request: Request) -> Reply:
         target = _Target.of(request)
@@ -124,7 +161,7 @@ class Retry:
             self._withheld_count += 1
             self._withheld.setdefault((target, checksum), []).append(request.id)
         # It may be empty by now, and the call then runs when it is sent again.
-        committed = next(iter(self._unrepeated.get(target, {}).values()), b"")
+        committed = next((each.arguments for each in self._unrepeated.get(target, {}).values()), b"")
         return Reply(
             raised=WITHHELD,
             message=f"this retry calls {target}({describe_arguments(request.arguments):.300}), but has not "
@@ -138,15 +175,17 @@ class Retry:
             target, _ = next(iter(self._withheld))
             self.dead_end = self.dead_end or f"it has called {target} with other arguments than before"
 
-    def on_fatal_handler(self, checksums: Iterable[int]) -> str | None:
-        """Note the calls of a handler. Return the class in which they may have undone a change, if any."""
+    def undone_by(self, checksums: Iterable[int]) -> Iterator[tuple[str, str, str]]:
+        """Yield the calls that those of a fatal handler may have undone: the class, the id, and why."""
         unmatched = Counter[int | None](checksums)
         changed_again: dict[tuple[str, str], _Target] = {}
-        for target, checksum in reversed(self._changes.values()):
+        for call_id, (target, checksum) in reversed(self._changes.items()):
             if unmatched[checksum] > 0:
                 unmatched[checksum] -= 1
                 changed_again[target.name, target.key] = target
             elif (undoing := changed_again.get((target.name, target.key))) is not None:
-                self.dead_end = f"{undoing} may have undone {target.method} while the error was handled"
-                return target.name
-        return None
+                yield (
+                    target.name,
+                    call_id,
+                    f"{undoing} may have undone {target.method} while the error was handled",
+                )

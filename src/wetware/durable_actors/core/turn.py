@@ -9,11 +9,14 @@ depends on these rules alone, and neither on routing nor on clocks:
    message needs no receipt: its commit deletes its record, and expects that record's version.
 3. If another attempt may exist, the turn writes its receipt even if it has failed or changed nothing.
    Otherwise that attempt could commit after the caller has seen this one's reply.
-4. An error's receipt stops only the attempts up to its own, so a later one runs the method again. So does a
-   stale receipt of a call that has changed nothing, once the claim of its attempt has ended (`retry.py`).
+4. An error's receipt stops only the attempts up to its own, so a later one runs the method again. `Origin`
+   has two exceptions for retried work: an error that stays, and a stale receipt that does not.
 5. A receipt is deleted only when no attempt can commit without it. Usually, its caller has the reply to the
    only attempt that may have run. Otherwise `ClassRecord.swept` has passed the call's stamp by then, or for a
    call of stored work, the claim that each commit expects is gone for good.
+6. A change's own commit lists it for each of its `links`, so it is known even if no calling turn commits.
+7. Two runs of a turn can share a claim. A change therefore marks its key with each calling run. A run that
+   has started before another run's mark must start again, instead of changing that key.
 
 Tests: `tests/durable_actors/test_durable_simulation.py`.
 """
@@ -29,7 +32,6 @@ from wetware.base.backoff import exponential_delay
 from wetware.base.guest_protocol.turns import MAX_EFFECTS, MAX_STATE_BYTES
 from wetware.durable_actors.core.records import (
     FAILING_ATTEMPTS,
-    Change,
     ClassKeys,
     ClassRecord,
     Head,
@@ -51,8 +53,9 @@ if TYPE_CHECKING:
     from wetware.work.core.call_keys import WorkClaim
 
 __all__ = ["DELETE_METHOD", "MAX_RETRY_SECONDS", "MAX_SPENT_RECEIPTS", "MAX_TURN_SECONDS", "RECEIPT_SECONDS"]
-__all__ += ["Awaited", "Effect", "Origin", "Outcome", "Outgoing", "Reply", "Request", "Response", "Seen"]
+__all__ += ["Awaited", "Effect", "Link", "Origin", "Outcome", "Outgoing", "Reply", "Request", "Response"]
 __all__ += [
+    "Seen",
     "Status",
     "Writes",
     "after_sweep",
@@ -80,13 +83,26 @@ MAX_RETRY_SECONDS: Final = 60.0
 MAX_SPENT_RECEIPTS: Final = 1000
 """In one response. The sweeper finds any others."""
 _MAX_STORED_ERROR_LENGTH: Final = 1000
-_MAX_WRITTEN_KEYS: Final = MAX_TRANSACTION_KEYS // 2
-"""Under a quota, each has a second key for its usage."""
 _MAX_BYTES_OVER_QUOTA: Final = 256
 """What a turn that frees space may add in its reply and its state."""
 _MAX_PAYLOAD_BYTES: Final = MAX_TRANSACTION_BYTES - (16 << 10)
 _EFFECT_OVERHEAD_BYTES: Final = 4096
 """At most, for the key and the header of a message or an event, and for its record of usage."""
+
+
+class Link(NamedTuple):
+    """A call of a job or a turn whose retries are compared (`retry.py`).
+
+    Attributes:
+        record, change: the record that lists it, relative to the account, and its `Change`.
+        run: identifies the run of the calling turn. It is empty for a job, whose attempts share no claim.
+        epoch: a revision up to which that run knows the listed changes.
+    """
+
+    record: str
+    change: bytes
+    run: str
+    epoch: int
 
 
 class Origin(NamedTuple):
@@ -98,11 +114,11 @@ class Origin(NamedTuple):
         depth: the number of turns that are waiting for this call.
         holders: the keys that those turns hold, as `CLASS/KEY`.
         timeout: how long a turn's call waits for another turn of the key, in seconds.
-        series: the same for all attempts of the calling job or turn, whose changes are listed under it. It
-            is empty if no attempt compares its calls with those of the earlier ones.
+        links: the calls that wait for this one, and then its own; empty if no retry is compared.
         stale_after: a receipt of an earlier claim is stale if it has no change, and a higher version than
             this; 0 if none is.
-        must_be_known: whether the call is withheld, unless it has a receipt.
+        must_be_known: whether the call is withheld, unless a receipt answers it.
+        keeps_error: whether an earlier error stays, because the caller may have made up for it.
     """
 
     claim: WorkClaim | None = None
@@ -110,9 +126,10 @@ class Origin(NamedTuple):
     depth: int = 0
     holders: tuple[str, ...] = ()
     timeout: float = math.inf
-    series: str = ""
+    links: tuple[Link, ...] = ()
     stale_after: int = 0
     must_be_known: bool = False
+    keeps_error: bool = False
 
 
 class Request(NamedTuple):
@@ -181,17 +198,19 @@ class Status(enum.IntEnum):
     """Its stamp is too far from the node's time. It has had no effect, and there was no other attempt."""
     EXPIRED = 4
     """Its receipt may be gone, or its caller has lost its claim. No attempt can find out any more."""
+    OUTDATED = 5
+    """The calling run that `reason` names must start again (rule 7). Only a call with `links` gets this."""
 
 
 class Effect(enum.IntEnum):
     """What a call that is `DONE` has done. The numbers are sent between nodes."""
 
-    NONE = 0
+    CHANGED = 0
+    """It may have changed its key, or another one through an awaited call. 0.5.0 sends only this."""
+    NONE = 1
     """It has run on the current state, and changed nothing."""
-    REPLAYED = 1
-    """It had changed nothing when it ran, and was answered from its receipt."""
-    CHANGED = 2
-    """It has changed its key, or another one through an awaited call, now or earlier."""
+    REPLAYED = 2
+    """It was answered from the receipt of an error, or of a call that has changed nothing."""
     WITHHELD = 3
     """It has not run; see `Origin.must_be_known`."""
     DEAD_END = 4
@@ -211,7 +230,7 @@ class Response(NamedTuple):
     reason: str = ""
     time: int = 0
     receipts: tuple[str, ...] = ()
-    effect: Effect = Effect.NONE
+    effect: Effect = Effect.CHANGED
 
 
 class Outgoing(NamedTuple):
@@ -230,13 +249,15 @@ class Awaited(NamedTuple):
 
     Attributes:
         receipts: see `Response`.
-        has_changed: whether one of them has changed a key.
+        has_changed: whether one of them may have changed a key, in this run or an earlier one.
         dead_end: why the turn must not run again if it fails; empty if it may.
+        outdated: the run that one of them has found `OUTDATED`, if any.
     """
 
     receipts: tuple[str, ...] = ()
     has_changed: bool = False
     dead_end: str = ""
+    outdated: str = ""
 
     def after_rerun(self) -> Awaited:
         """Return it for a turn that has run before. The calls of that run may still be on their way."""
@@ -263,13 +284,16 @@ class Outcome(NamedTuple):
         return not self.reply.raised and bool(self.state or self.is_deleted or has_effects)
 
     @property
+    def is_change(self) -> bool:
+        """Whether its method has changed its key. A refusal by a new key stores that key, but is not one."""
+        return (self._replace(state=b"") if self.is_as_loaded else self).changes_key
+
+    @property
     def effect(self) -> Effect:
         """What it means for the caller's retries."""
         if self.reply.raised and self.awaited.dead_end:
             return Effect.DEAD_END
-        # A refusal by a new key stores that key, but can run again like any other.
-        own = self._replace(state=b"") if self.is_as_loaded else self
-        return Effect.CHANGED if own.changes_key or self.awaited.has_changed else Effect.NONE
+        return Effect.CHANGED if self.is_change or self.awaited.has_changed else Effect.NONE
 
 
 class Writes(NamedTuple):
@@ -286,9 +310,19 @@ class Seen:
     Attributes:
         record: the class's record; None if the class does not exist.
         head, state: the key's. The state is empty if the key does not exist.
+        is_upgraded: whether all nodes have this release, and so can read its new forms.
     """
 
-    def __init__(self, keys: ClassKeys, request: Request, items: Mapping[str, Item], revision: int) -> None:
+    def __init__(
+        self,
+        keys: ClassKeys,
+        request: Request,
+        items: Mapping[str, Item],
+        revision: int,
+        *,
+        is_upgraded: bool,
+    ) -> None:
+        self.is_upgraded = is_upgraded
         self.keys = keys
         self.items = items
         self.revision = revision
@@ -315,6 +349,12 @@ def _receipt_key(keys: ClassKeys, request: Request) -> str:
     return f"{keys.receipts}{request.stamp:020}-{request.id}"
 
 
+def _marks(keys: ClassKeys, request: Request) -> dict[str, Link]:
+    """Return the records of rule 7, one for each calling turn."""
+    links = [each for each in request.origin.links if each.run]
+    return {keys.held + digest_of(each.record.rpartition("/")[0], request.key): each for each in links}
+
+
 def keys_to_read(keys: ClassKeys, request: Request, *, is_read_only: bool) -> list[str]:
     """Return the records that a turn begins with."""
     wanted = [keys.record, keys.head(request.key)]
@@ -323,7 +363,7 @@ def keys_to_read(keys: ClassKeys, request: Request, *, is_read_only: bool) -> li
         if request.message is None:
             wanted.append(_receipt_key(keys, request))
         if (claim := request.origin.claim) is not None:
-            wanted.append(claim.record)
+            wanted += claim.record, *_marks(keys, request)
     return wanted
 
 
@@ -333,10 +373,13 @@ def answer_without_running(request: Request, seen: Seen, now: float) -> Response
     claim = request.origin.claim
     if claim is not None and seen.version(claim.record) != claim.version:
         return Response(Status.EXPIRED, reason="the work that has made it was cancelled, or runs elsewhere")
-    if (found := seen.items.get(_receipt_key(seen.keys, request))) is not None:
-        if (response := _answer_from_receipt(request, seen.keys, found)) is not None:
-            return response
-    elif request.origin.must_be_known:
+    found = seen.items.get(_receipt_key(seen.keys, request))
+    if found is not None and (response := _answer_from_receipt(request, seen.keys, found)) is not None:
+        return response
+    for record, link in _marks(seen.keys, request).items():
+        if seen.version(record) > link.epoch and not seen.items[record].value.endswith(link.run.encode()):
+            return Response(Status.OUTDATED, reason=link.run)
+    if request.origin.must_be_known:
         return Response(Status.DONE, effect=Effect.WITHHELD)
     if (renewal := renewal_for(request, seen, now)) is not None:
         return renewal
@@ -348,12 +391,12 @@ def answer_without_running(request: Request, seen: Seen, now: float) -> Response
 def _answer_from_receipt(request: Request, keys: ClassKeys, found: Item) -> Response | None:
     receipt, result = split(Receipt, found.value)
     origin = request.origin
-    if receipt.raised and (origin.epoch, request.attempt) > (receipt.epoch, receipt.attempt):
-        return None
     effect = Effect.REPLAYED if receipt.raised or receipt.epoch else Effect.CHANGED
+    if receipt.raised:
+        if (origin.epoch, request.attempt) > (receipt.epoch, receipt.attempt) and not origin.keeps_error:
+            return None
     # Under the same claim, the run that has seen the old reply could still commit.
-    is_stale = origin.claim is not None and 0 < origin.stale_after < found.version < origin.claim.version
-    if is_stale and effect is Effect.REPLAYED:
+    elif receipt.epoch and origin.claim and 0 < origin.stale_after < found.version < origin.claim.version:
         return None
     reply = Reply(result, receipt.raised, receipt.message)
     return Response(Status.DONE, reply, receipts=_own_receipts(request, keys, effect), effect=effect)
@@ -361,8 +404,8 @@ def _answer_from_receipt(request: Request, keys: ClassKeys, found: Item) -> Resp
 
 def _own_receipts(request: Request, keys: ClassKeys, effect: Effect) -> tuple[str, ...]:
     records = [_receipt_key(keys, request)]
-    if request.origin.series and effect is Effect.CHANGED:
-        records.append(keys.changes(request.origin.series) + request.id)
+    if request.origin.links and effect is Effect.CHANGED:
+        records += request.origin.links[-1].record, *_marks(keys, request)
     return tuple(each.removeprefix(account_prefix(keys.account)) for each in records)
 
 
@@ -392,13 +435,23 @@ def is_void(request: Request, seen: Seen) -> bool:
     return seen.head.born > message.revision or created > message.sent_at(claim.version)
 
 
+def _max_written_keys(request: Request) -> int:
+    """Return how many records a commit can write. Under a quota, each has a second key for its usage."""
+    expected = 4 + len(request.origin.links)  # the class, the claim, the receipt, the head and the marks
+    return (MAX_TRANSACTION_KEYS - expected) // 2
+
+
 def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
     """Return the outcome of a turn that may write, or a failure if it cannot be committed."""
     if outcome.reply.raised:
         return Outcome(outcome.reply)
     count = len(outcome.events) + len(outcome.messages) + len(outcome.cancelled)
-    if count > MAX_EFFECTS or len(outcome.state) > MAX_STATE_BYTES:
-        return failure(f"a call can have {MAX_STATE_BYTES} bytes of state, and {MAX_EFFECTS} effects")
+    links = request.origin.links
+    max_effects = min(
+        MAX_EFFECTS, _max_written_keys(request) - 3 - 2 * len(links)
+    )  # beside receipt, head and trim
+    if count > max_effects or len(outcome.state) > MAX_STATE_BYTES:
+        return failure(f"a call can have {MAX_STATE_BYTES} bytes of state, and {max_effects} effects")
     to_itself = any((each.name, each.key) == (request.name, request.key) for each in outcome.messages)
     if outcome.is_deleted and (outcome.events or to_itself):
         return failure(
@@ -412,7 +465,7 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
         "its events": sum(map(len, outcome.events)),
         "its messages": sum(len(each.arguments) for each in outcome.messages),
     }
-    allowed = _MAX_PAYLOAD_BYTES - count * _EFFECT_OVERHEAD_BYTES
+    allowed = _MAX_PAYLOAD_BYTES - (count + len(links[1:])) * _EFFECT_OVERHEAD_BYTES
     if (size := sum(sizes.values())) > allowed:
         return failure(
             f"{request.method} would store {size} bytes (maximum {allowed}), most of them for "
@@ -424,7 +477,7 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
 
 def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Writes | None:
     """Return the commit of a turn that may write, or None if it needs none."""
-    if not (outcome.changes_key or request.is_repeated or request.is_durable):
+    if outcome.awaited.outdated or not (outcome.changes_key or request.is_repeated or request.is_durable):
         return None
     keys = seen.keys
     expected = [keys.record]
@@ -435,12 +488,15 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
     if request.message is None:
         expected.append(_receipt_key(keys, request))
         put[_receipt_key(keys, request)] = _receipt_for(request, outcome)
-        if claim is not None and request.origin.series and outcome.effect is Effect.CHANGED:
-            change = Change(request.key, request.method, request.arguments)
-            header = Receipt(claim=claim.record, run=claim.run)
-            put[keys.changes(request.origin.series) + request.id] = joined(header, change.content())
+        if claim is not None and request.origin.links and outcome.is_change:
+            header = joined(Receipt(claim=claim.record, run=claim.run))
+            for link in request.origin.links:
+                put[account_prefix(keys.account) + link.record] = header + link.change
+            for record, link in _marks(keys, request).items():
+                expected.append(record)
+                put[record] = header + link.run.encode()
     elif claim is not None and outcome.reply.raised:
-        failed = _after_failure(request.message, claim.version, outcome, now)
+        failed = _after_failure(request.message, claim.version, outcome, now, is_upgraded=seen.is_upgraded)
         put[claim.record] = joined(failed, request.arguments)
     elif claim is not None:
         delete.append(claim.record)
@@ -469,6 +525,10 @@ def frees_space(seen: Seen, outcome: Outcome) -> bool:
 
 def response_after(request: Request, seen: Seen, outcome: Outcome, writes: Writes | None) -> Response:
     """Return the response to a turn that has committed `writes`."""
+    if run := outcome.awaited.outdated:
+        if any(each.run == run for each in request.origin.links):
+            return Response(Status.OUTDATED, reason=run)
+        return Response(Status.UNKNOWN, reason="another run of it has changed a key meanwhile")
     receipts = outcome.awaited.receipts
     if writes is not None and request.message is None:
         receipts = (*_own_receipts(request, seen.keys, outcome.effect), *receipts)
@@ -493,7 +553,7 @@ def after_sweep(request: Request, seen: Seen, writes: Writes, found: Mapping[str
 
 def _receipt_for(request: Request, outcome: Outcome) -> bytes:
     reply = outcome.reply
-    is_unchanged = request.origin.claim is not None and outcome.effect is Effect.NONE
+    is_unchanged = request.origin.links and outcome.effect is Effect.NONE
     receipt = Receipt(epoch=request.origin.epoch if is_unchanged else 0)
     result = reply.result
     if reply.raised:
@@ -505,21 +565,27 @@ def _receipt_for(request: Request, outcome: Outcome) -> bytes:
     return joined(receipt, result)
 
 
-def _after_failure(message: Message, version: int, outcome: Outcome, now: float) -> Message:
+def _after_failure(
+    message: Message, version: int, outcome: Outcome, now: float, *, is_upgraded: bool
+) -> Message:
     reply = outcome.reply
     error = reply.message if reply.message.startswith(reply.raised) else f"{reply.raised}: {reply.message}"
     if reply.is_listed_error:  # `raised` is only its built-in base
         error = failure_cause(reply.traceback, max_length=_MAX_STORED_ERROR_LENGTH) or error
     if dead_end := outcome.awaited.dead_end:
         error = f"not retried, because {dead_end}; {error}"
+    # Any other error may be an outage, after which the message must still run before its successors.
+    # 0.5.0 cannot read their number, and counts all attempts.
+    listed_errors = (message.listed_errors if is_upgraded else message.attempts) + reply.is_listed_error
+    has_failed = bool(dead_end) or (reply.is_listed_error and listed_errors >= FAILING_ATTEMPTS)
     return replace(
         message,
         first_version=message.sent_at(version),
         attempts=message.attempts + 1,
         error=error[:_MAX_STORED_ERROR_LENGTH],
         due=now + exponential_delay(message.attempts, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS),
-        # Any other error may be an outage, after which the message must still run before its successors.
-        has_failed=bool(dead_end) or (reply.is_listed_error and message.attempts + 1 >= FAILING_ATTEMPTS),
+        has_failed=has_failed,
+        listed_errors=listed_errors if is_upgraded and not has_failed else 0,
     )
 
 
@@ -554,7 +620,7 @@ def _drop_events(
 ) -> None:
     """Delete the trimmed events that fit into the commit, so that a log of fixed length needs no space."""
     trimmed = range(seen.head.first, min(_head_after(seen, outcome).first, seen.head.last + 1))
-    capacity = _MAX_WRITTEN_KEYS - len(put) - len(delete) - 1  # one is for the mark
+    capacity = _max_written_keys(request) - len(put) - len(delete) - 1  # one is for the mark
     delete += [seen.keys.event(request.key, number) for number in trimmed[:capacity]]
     if len(trimmed) > capacity:
         put[seen.keys.trimmed + request.key] = b""

@@ -10,7 +10,7 @@ from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Sp
 from wetware.kv.server import RESERVED_PREFIX
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 
     from wetware.base.versions import Version
     from wetware.cluster.keys.identity import PeerId
@@ -31,10 +31,18 @@ class AccountRecords:
         service: the node's key-value store.
         account: the account.
         quota: returns how many bytes the account may store; None for any number.
+        is_upgraded: returns whether all nodes have this release.
     """
 
-    def __init__(self, service: StoreService[PeerId], account: str, quota: Callable[[], int | None]) -> None:
+    def __init__(
+        self,
+        service: StoreService[PeerId],
+        account: str,
+        quota: Callable[[], int | None],
+        is_upgraded: Callable[[], Awaitable[bool]],
+    ) -> None:
         self.account = account
+        self.is_upgraded = is_upgraded
         self._service = service
         self._quota = quota
 

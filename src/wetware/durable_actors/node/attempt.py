@@ -1,130 +1,160 @@
 """The calls of durable actors that one attempt of a job, or one run of a turn, makes.
 
-`core/retry.py` compares them with the changes of earlier attempts, which are read before the first call. That
-list is complete after a failure, or for a job, because the claim of an earlier attempt has ended by then.
+`core/retry.py` compares them with the changes of earlier attempts, which are read before the first call.
+Rules 6 and 7 of `core/turn.py` make that list complete. Nodes of 0.5.0 list no changes, so nothing is
+compared until all nodes have this release.
 
-Tests: `tests/durable_actors/test_retries.py` and `test_receipts.py`.
+Tests: `tests/durable_actors/test_retries.py`, `test_retry_histories.py` and `test_receipts.py`.
 """
 
 from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.attempts import MAX_HANDLED_ERRORS, MAX_HANDLER_CALLS
-from wetware.durable_actors.caller import Outage
-from wetware.durable_actors.core.records import Change, ClassKeys, Receipt, joined, split
+from wetware.durable_actors.caller import Outage, new_call_id
+from wetware.durable_actors.core.records import Change, ClassKeys, Receipt, account_prefix, joined, split
 from wetware.durable_actors.core.retry import Retry
-from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Awaited, Effect, Reply, Writes
-from wetware.errors import BrokenError, WetwareError
-from wetware.kv.core.transaction import Space
+from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Awaited, Link, Reply, Status, Writes
+from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
+from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
+from wetware.spawn.calls.host_objects import exported
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
+    from wetware.capnp.runtime import Server
     from wetware.durable_actors.caller import Caller
-    from wetware.durable_actors.core.turn import Request
+    from wetware.durable_actors.core.turn import Origin, Request, Response
     from wetware.durable_actors.node.account_records import AccountRecords
-    from wetware.work.core.call_keys import WorkClaim
 
 __all__ = ["Attempt"]
 
-_UNDONE: Final = "undone"
-"""Beside the changes, the record that says why they cannot be repeated."""
+_OUTDATED: Final = Reply(raised="RuntimeError", message="another run has changed a key, so this one restarts")
 
 
 class Attempt:
-    """Makes the calls, and collects what they have done.
+    """Makes the calls, and collects what they have done. For a job, it is the `ActorAttempt`.
 
     Args:
-        records: the account's records.
-        classes: the names of the classes that the program can call.
-        claim: the work behind the calls. Without one, no attempt follows a failure, and nothing is compared.
-        series: the same for all attempts; see `Origin`.
-        follows_loss: whether the previous attempt was cut off, and has not failed by itself.
+        caller, records: the account's.
+        classes: those that list the changes: each its own, and the first also those of any other class.
+        series: the same for all attempts.
     """
 
-    def __init__(
-        self,
-        records: AccountRecords,
-        classes: Iterable[str],
-        claim: WorkClaim | None,
-        series: str,
-        *,
-        follows_loss: bool = False,
-    ) -> None:
+    def __init__(self, caller: Caller, records: AccountRecords, classes: Sequence[str], series: str) -> None:
         self.retry = Retry()
+        self._caller = caller
         self._records = records
-        self._classes = [ClassKeys(records.account, name) for name in sorted({*classes})]
-        self._claim = claim
-        self._series = series if claim else ""
-        self._follows_loss = follows_loss
+        self._lists = {name: ClassKeys(records.account, name).changes(series) for name in classes}
+        self._run = new_call_id()
         self._loading = asyncio.Lock()  # it keeps the order of the calls
-        self._is_loaded = claim is None
+        self._is_compared: bool | None = None
         self._undone = ""
-        self._has_changed = False
+        self._outdated = ""
         self._has_reported = False
-        self._receipts: list[str] = []
+        self._receipts: dict[str, None] = {}
+
+    @property
+    def dead_end(self) -> str:
+        """See `Retry`."""
+        return self.retry.dead_end
 
     @property
     def awaited(self) -> Awaited:
         """What the calls have done so far."""
-        return Awaited(tuple(self._receipts), self._has_changed, self.retry.dead_end)
+        return Awaited(tuple(self._receipts), self.retry.has_changed, self.dead_end, self._outdated)
 
-    async def call(self, request: Request, caller: Caller, outage_seconds: float) -> Reply:
+    def release(self) -> None:
+        """See `ActorAttempt`."""
+        self._caller.release(tuple(self._receipts))
+
+    def _record(self, name: str, call_id: str) -> str:
+        return (self._lists.get(name) or next(iter(self._lists.values()))) + call_id
+
+    async def call(self, request: Request, outage_seconds: float) -> Reply:
         """Return the reply to a call. Raises the errors of `Caller.call`."""
-        async with self._loading:
-            outage = Outage(outage_seconds)
-            while not self._is_loaded:
-                await self._load_or_pause(outage)
+        if request.origin.claim is None or not await self._load_once(request.origin, outage_seconds):
+            return (await self._send(request, outage_seconds)).reply
+        if self._outdated:
+            return _OUTDATED
         if self._undone:
             self.retry.dead_end = self._undone
-            problem = f"an earlier attempt cannot be continued, because {self._undone}"
-            return Reply(raised="RuntimeError", message=f"{problem}: retry it with --fresh, or `fresh=True`")
-        origin = request.origin._replace(
-            series=self._series,
-            stale_after=0 if self._follows_loss else self.retry.last_change,
-            must_be_known=self.retry.on_call(request),
-        )
-        response = await caller.response_to(request._replace(origin=origin), outage_seconds)
-        self._has_changed |= response.effect is Effect.CHANGED
-        self._receipts += response.receipts[: MAX_SPENT_RECEIPTS - len(self._receipts)]
+            return Reply(
+                raised="RuntimeError", message=f"{self._undone}: retry with --fresh, or `fresh=True`"
+            )
+        origin, change = self.retry.on_call(request)
+        record = self._record(request.name, request.id).removeprefix(account_prefix(self._records.account))
+        link = Link(record, change.content(), self._run if origin.depth else "", origin.epoch)
+        origin = origin._replace(links=(*origin.links, link))
+        try:
+            response = await self._send(request._replace(origin=origin), outage_seconds)
+        except (WetwareError, asyncio.CancelledError) as error:
+            self.retry.on_error(request)
+            if not isinstance(error, OutcomeUnknownError | asyncio.CancelledError):
+                self.retry.on_no_change(request)
+            raise
+        if response.status is Status.OUTDATED:
+            self._outdated = response.reason
+            return _OUTDATED
         return self.retry.on_response(request, response)
 
-    async def _load_or_pause(self, outage: Outage) -> None:
-        began = asyncio.get_running_loop().time()
-        try:
-            for keys in self._classes:
-                await self._load_changes(keys)
-            self._is_loaded = True
-        except BrokenError:
-            if not await outage.pause(began):
-                raise
+    async def _send(self, request: Request, outage_seconds: float) -> Response:
+        response = await self._caller.response_to(request, outage_seconds)
+        self._receipts |= dict.fromkeys(response.receipts[: MAX_SPENT_RECEIPTS - len(self._receipts)])
+        return response
 
-    async def _load_changes(self, keys: ClassKeys) -> None:
-        prefix = keys.changes(self._series)
-        async for items in self._records.pages(prefix):
-            for record, item in items.items():
-                payload = split(Receipt, item.value)[1]
-                if (call_id := record.removeprefix(prefix)) == _UNDONE:
-                    self._undone = payload.decode(errors="replace")
-                else:
-                    self.retry.add_earlier(keys.name, call_id, Change.read(payload), item.version)
+    async def _load_once(self, origin: Origin, outage_seconds: float) -> bool:
+        """Return whether the calls are compared."""
+        async with self._loading:
+            outage = Outage(outage_seconds)
+            while self._is_compared is None:
+                began = asyncio.get_running_loop().time()
+                try:
+                    if is_compared := bool(origin.links) or await self._records.is_upgraded():
+                        await self._load_changes()
+                    self._is_compared = is_compared
+                except BrokenError:
+                    if not await outage.pause(began):
+                        raise
+            return self._is_compared
+
+    async def _load_changes(self) -> None:
+        for prefix in self._lists.values():
+            async for items in self._records.pages(prefix):
+                for record, item in items.items():
+                    change = Change.read(split(Receipt, item.value)[1])
+                    self.retry.add_earlier(record.removeprefix(prefix), change, item.version)
+                    if change.is_undone:
+                        self._undone = f"an earlier attempt may have undone {change.name}.{change.method}"
+
+    def reporter(self) -> Server:
+        """See `ActorAttempt`."""
+        return exported(self.report_failure)
 
     async def report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
-        """Serve `ATTEMPT_GRANT`."""
-        if self._has_reported or self._claim is None:
+        """Serve `ATTEMPT_GRANT`. It adds no record and no byte to the store."""
+        if self._has_reported or not self._is_compared:
             return
         self._has_reported = True
         if has_given_up:
             self.retry.on_given_up()
-        for checksums in handlers[:MAX_HANDLED_ERRORS]:
-            if (name := self.retry.on_fatal_handler(checksums[:MAX_HANDLER_CALLS])) is not None:
-                # It stops an operator's retry too, and that of the work behind a turn.
-                record = ClassKeys(self._records.account, name).changes(self._series) + _UNDONE
-                header = Receipt(claim=self._claim.record, run=self._claim.run)
-                writes = Writes({}, {record: joined(header, self.retry.dead_end.encode())})
-                with suppress(WetwareError):  # the attempt's own record still gets the reason
-                    await self._records.commit(writes, Space.FINISH)
-                return
+        undone = (self.retry.undone_by(each[:MAX_HANDLER_CALLS]) for each in handlers[:MAX_HANDLED_ERRORS])
+        suspects = islice(chain.from_iterable(undone), MAX_TRANSACTION_KEYS)
+        if not (reasons := {self._record(name, call_id): why for name, call_id, why in suspects}):
+            return
+        # The suspicion stands, unless the store shows that none of these calls has committed.
+        earlier, self.retry.dead_end = self.dead_end, next(iter(reasons.values()))
+        with suppress(WetwareError):
+            found, _ = await self._records.get(reasons)
+            record = next(filter(found.__contains__, reasons), "")
+            self.retry.dead_end = reasons.get(record, earlier)
+            if record:  # the flag stops an operator's retry too, and that of the work behind a turn
+                header, change = split(Receipt, found[record].value)
+                flagged = joined(header, Change.read(change)._replace(is_undone=True).content())
+                await self._records.commit(
+                    Writes({record: found[record].version}, {record: flagged}), Space.FINISH
+                )

@@ -183,8 +183,9 @@ class ClassData:
             message = None if item is None else self._own_message(item.value)
             if item is None or message is None or not (message.attempts or message.has_failed):
                 return False
+            restarts = message.restarts + is_fresh
             message = replace(
-                message, attempts=0, due=0.0, has_failed=False, restarts=message.restarts + is_fresh
+                message, attempts=0, listed_errors=0, due=0.0, has_failed=False, restarts=restarts
             )
             await self._records.require_version(message.needs if is_fresh else None, "a fresh retry")
             renewed = joined(message, split(Message, item.value)[1])

@@ -316,8 +316,9 @@ class ClassHost:
 
     # --- running
     async def _read(self, request: Request, *, is_read_only: bool) -> Seen:
+        is_upgraded = await self.records.is_upgraded()
         items, revision = await self.records.get(keys_to_read(self.keys, request, is_read_only=is_read_only))
-        seen = Seen(self.keys, request, items, revision)
+        seen = Seen(self.keys, request, items, revision, is_upgraded=is_upgraded)
         if seen.record is None:
             raise not_registered(request.name)
         return seen

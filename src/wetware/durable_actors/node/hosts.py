@@ -100,7 +100,7 @@ class Hosts:
 
     def records(self, account: str) -> AccountRecords:
         """Return an account's records."""
-        return AccountRecords(self.service, account, partial(self._quota, account))
+        return AccountRecords(self.service, account, partial(self._quota, account), self._is_upgraded)
 
     def release(self, account: str, receipts: Sequence[str], size: int = 0) -> None:
         """See `Transport`."""
@@ -180,7 +180,7 @@ class Hosts:
             keys.account, keys.name, grants, call_timeout, caller, self.records(keys.account)
         )
         on_shortage = partial(self._shrink_pools, keys.account)
-        pool = ProcessPool(launch, rights, settings.turn_timeout, on_shortage, self._is_upgraded)
+        pool = ProcessPool(launch, rights, settings.turn_timeout, on_shortage)
         host = self._host(*keys)
         host.replicas[run] = LocalReplica(settings, pool)
         self._pools[pool] = keys.account

@@ -22,7 +22,7 @@ from wetware.durable_actors.node.turn_process import TurnCalls, TurnProcess, Wor
 from wetware.errors import BrokenError, LimitError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Callable, Coroutine
 
     from wetware.durable_actors.core.turn import Outcome
     from wetware.durable_actors.node.turn_process import ClassRights, Launched, Turn
@@ -51,22 +51,15 @@ class ProcessPool:
         rights: what the processes may call.
         turn_timeout: the seconds after which a turn's process is killed.
         on_shortage: called when a limit has kept a process from starting.
-        is_upgraded: returns whether all nodes have this release, and so can read its states.
     """
 
     def __init__(
-        self,
-        launch: Launch,
-        rights: ClassRights,
-        turn_timeout: float,
-        on_shortage: Callable[[], object],
-        is_upgraded: Callable[[], Awaitable[bool]],
+        self, launch: Launch, rights: ClassRights, turn_timeout: float, on_shortage: Callable[[], object]
     ) -> None:
         self._launch = launch
         self._rights = rights
         self._turn_timeout = turn_timeout
         self._on_shortage = on_shortage
-        self._is_upgraded = is_upgraded
         self._loop = asyncio.get_running_loop()
         self._context = copy_context()
         self._processes: set[TurnProcess] = set()
@@ -105,8 +98,7 @@ class ProcessPool:
 
     async def _run_in(self, process: TurnProcess, turn: Turn) -> Outcome:
         try:
-            stores_names = await self._is_upgraded()
-            outcome = await process.run(turn, self._turn_timeout, stores_names=stores_names)
+            outcome = await process.run(turn, self._turn_timeout)
             return process.calls.with_awaited(outcome)
         finally:
             self._release(process)

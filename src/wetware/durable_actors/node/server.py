@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from wetware.durable_actors.node.attempt import Attempt
     from wetware.durable_actors.node.class_data import ClassData
     from wetware.durable_actors.node.hosts import AccountActors
-    from wetware.durable_actors.node.job_calls import JobCalls
     from wetware.work.core.call_keys import WorkClaim
     from wetware.work.node.call_numbers import CallNumbers
 
@@ -43,18 +42,15 @@ class ActorsServer(wire.Actors_Server):
     Args:
         actors: returns them. It raises if the account has lost its grant, or the node is stopping.
         report: implements `report`, given its arguments; None for a node's own program.
-        account: see `GrantedActor`.
     """
 
-    __slots__ = ("_account", "_actors", "_report")
+    __slots__ = ("_actors", "_report")
 
     def __init__(
         self,
         actors: Callable[[], AccountActors],
         report: Callable[[str, str], Awaitable[str]] | None = None,
-        account: str = "",
     ) -> None:
-        self._account = account
         self._actors = actors
         self._report = report
 
@@ -64,7 +60,7 @@ class ActorsServer(wire.Actors_Server):
         numbers: CallNumbers,
         claim: WorkClaim | None,
         timeout: float | None,
-        attempt: Callable[[], Attempt] | None = None,
+        attempt: Attempt | None,
     ) -> Server:
         """Return the capability for a grant of stored work; see `AccountSession.actor_grant`."""
         from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
@@ -73,19 +69,22 @@ class ActorsServer(wire.Actors_Server):
 
         durable = None
         if claim is not None:
-            durable = DurableCalls(numbers, lambda: (Origin(claim, claim.version), 0), attempt)
+            durable = DurableCalls(
+                numbers, lambda: (Origin(claim, claim.version), 0), attempt and (lambda: attempt)
+            )
         if timeout is None:
             timeout = OUTAGE_SECONDS if claim is None else WORK_OUTAGE_SECONDS
         caller = Caller(_CheckedTransport(self._actors))
-        granted = GrantedActor(caller, ActorGrant.read(stored), durable, timeout)
-        granted.account = self._account
-        return granted
+        return GrantedActor(caller, ActorGrant.read(stored), durable, timeout)
 
-    def job_calls(self, classes: Iterable[object], claim: WorkClaim, *, follows_loss: bool) -> JobCalls:
+    def job_attempt(self, classes: Iterable[object], claim: WorkClaim) -> Attempt:
         """See `AccountSession.actor_attempt`."""
-        from wetware.durable_actors.node.job_calls import JobCalls
+        from wetware.durable_actors.caller import Caller
+        from wetware.durable_actors.core.records import checked_class_name, digest_of
+        from wetware.durable_actors.node.attempt import Attempt
 
-        return JobCalls(self, self._actors(), classes, claim, follows_loss=follows_loss)
+        caller, names = Caller(_CheckedTransport(self._actors)), sorted({*map(checked_class_name, classes)})
+        return Attempt(caller, self._actors().records, names, digest_of(claim.record, claim.run))
 
     async def call(self, *, request: wire.Request, context: object) -> wire.Actors_CallResults_Fields:
         from wetware.durable_actors.core.turn import Origin

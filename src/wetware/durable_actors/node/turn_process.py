@@ -132,15 +132,14 @@ class TurnCalls:
         request, seen, is_read_only = self._running()
         outer = request.origin
         holders = outer.holders if is_read_only else (*outer.holders, request.address)
+        timeout = self.rights.call_timeout
         return Origin(
-            outer.claim, seen.revision, outer.depth + 1, holders, self.rights.call_timeout
+            outer.claim, seen.revision, outer.depth + 1, holders, timeout, outer.links
         ), request.stamp
 
     def _running_attempt(self) -> Attempt:
-        request = self._running().request
-        if self._attempt is None:
-            classes = [self.rights.name, *(each.name for each in self.rights.grants.values())]
-            self._attempt = Attempt(self.rights.records, classes, request.origin.claim, request.id)
+        request, rights = self._running().request, self.rights
+        self._attempt = self._attempt or Attempt(rights.caller, rights.records, [rights.name], request.id)
         return self._attempt
 
     async def _report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
@@ -183,7 +182,7 @@ class TurnProcess:
         self.is_usable = False
         self._launched.kill()
 
-    async def run(self, turn: Turn, timeout: float, *, stores_names: bool) -> Outcome:  # noqa: ASYNC109 - it is the turn's outcome
+    async def run(self, turn: Turn, timeout: float) -> Outcome:  # noqa: ASYNC109 - it is the turn's outcome
         """Run a turn. Raises `BrokenError` if the process has ended through no fault of that turn."""
         request, seen, is_read_only = turn
         was_used = self._has_run
@@ -203,7 +202,7 @@ class TurnProcess:
                     is_read_only=is_read_only,
                     is_detailed=request.is_detailed,
                     is_message=request.message is not None,
-                    stores_names=stores_names,
+                    stores_names=seen.is_upgraded,
                 )
             outcome = self._outcome_of(results)
         except TimeoutError:

@@ -517,9 +517,9 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         attempt.note_failure(error)
     del work
     end_program()
-    attempt.finish()
     if not code and (problem := unstarted.first_problem()):
         code = exit_code(SystemExit(problem))
+    attempt.finish(has_failed=bool(code))
     if not flush_output():
         code = code or 1
     if is_interrupted and host.IN_SUBPROCESS:

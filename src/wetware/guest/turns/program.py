@@ -129,6 +129,7 @@ class _TurnServer(Turns_Server):
         self._format.stores_names = stores_names
         turn = Effects(key, method, last_event, is_read_only=is_read_only)
         call = _Call(bytes(state), bytes(arguments), idempotency_key, has_key, is_detailed)
+        reply: Reply_Fields = {}
         try:
             # Its own task has its own context variables, and can use `asyncio.timeout` from its first line.
             results = await asyncio.create_task(self._outcome(turn, call))
@@ -145,7 +146,7 @@ class _TurnServer(Turns_Server):
             return results
         finally:
             turn.has_ended = True
-            attempt.finish()
+            attempt.finish(has_failed=bool(reply.get("raised")))
             flush_output()
 
     async def _outcome(self, turn: Effects, call: _Call) -> Turns_RunResults_Fields:

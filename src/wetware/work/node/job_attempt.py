@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.running import ActiveRun
     from wetware.work.core.records import RecordKey
-    from wetware.work.node.actor_attempt import ActorAttempt
     from wetware.work.node.claimer import Claimer
     from wetware.work.node.job_waits import JobWaits
+    from wetware.work.node.names import ActorAttempt
 
 __all__ = ["JobAttempt"]
 
@@ -35,7 +35,6 @@ class JobAttempt:
         number: the number of the attempt.
         waits: the other work that the job waits for.
         instance: see `AttemptHistory`.
-        follows_loss: whether the previous attempt was lost with its node.
         actors: its calls of durable actors; None if it was granted none.
         started: the start time in the job's attempt history.
         stop_reason: why the node has stopped the attempt; None if it has not.
@@ -47,7 +46,6 @@ class JobAttempt:
     ) -> None:
         self.place, self.version, self.number, self.waits = place, version, number, waits
         self.instance = ""
-        self.follows_loss = False
         self.actors: ActorAttempt | None = None
         self.started = 0.0
         self.stop_reason: ExitReason | None = None

@@ -300,7 +300,6 @@ class JobRunner(TaskRunner[Job]):
         use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         attempt.instance = runs.instance
-        attempt.follows_loss = len(runs.attempts) > 1 and not runs.attempts[-2][3]
         attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
@@ -535,11 +534,17 @@ async def _run(
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     place = attempt.place
     next_key = CallKeys.of_job(place, attempt.instance).next_key
+    claim = job_claim(place, attempt.version, attempt.instance)
     if classes := [each.get("name") for each in (options.grants or {}).values() if is_actor_grant(each)]:
-        claim = job_claim(place, attempt.version, attempt.instance)
-        attempt.actors = node.actor_attempt(classes, claim, follows_loss=attempt.follows_loss)
+        attempt.actors = node.actor_attempt(classes, claim)
     options = await resolve_spec(
-        node, options, next_key, waits=attempt.waits, job_account=place.account, attempt=attempt.actors
+        node,
+        options,
+        next_key,
+        waits=attempt.waits,
+        job_account=place.account,
+        claim=claim,
+        attempt=attempt.actors,
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     env = {**(options.env or {}), JOB_INFO_VARIABLE: json.dumps(info)}
