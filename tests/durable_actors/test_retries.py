@@ -222,14 +222,15 @@ async def test_retry_may_repeat_omit_and_reorder_its_calls(cluster):
         assert (result.ok, result.begun > 1, await halls[name].read()) == (True, True, seats), (name, result)
 
 
-async def test_successful_job_leaves_no_receipt(cluster):
+async def test_successful_job_leaves_no_receipt(cluster, monkeypatch):
+    monkeypatch.setattr(Hosts, "_sweep_regularly", lambda _: asyncio.sleep(0))
     halls = await cluster.client.actors.register(Hall)
     source = "await hall.book('ada')\nawait hall.ask('other', 'book', 'bob')\nfail_at_first()"
     assert (await run_job(cluster, halls, "a", source))[1].ok
     hosts = cluster.nodes[0].features.actors.hosts
-    left = await until(lambda: held_records(cluster), lambda left: len(left) <= 2)
+    left = await until(lambda: held_records(cluster), lambda left: len(left) <= 3)
     await hosts.sweep(*hosts.classes.values(), held=True)  # for the nested call, which no retry has repeated
-    assert (len(left), await held_records(cluster)) == (2, [])
+    assert (len(left), await held_records(cluster)) == (3, [])
 
 
 @pytest.mark.parametrize("call", ["hall.allow()", "halls['agent'].ask(item, 'allow')"])
@@ -336,9 +337,9 @@ async def test_message_whose_retry_would_be_wrong_is_kept_until_a_fresh_one(
     await halls["agent"].post(method, "a")
     assert await until(halls["agent"].read) == ["next"]
     await halls["a"].open()
-    for _ in range(2):
+    for text in reason, reason.replace("release", "an earlier attempt"):
         (message,) = await until(failed)
-        assert reason in message.error
+        assert text in message.error
         assert await halls["a"].read() == seats
         assert await halls.retry() == 1
     await until(failed)

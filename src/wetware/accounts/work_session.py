@@ -81,7 +81,7 @@ class WorkSession(RemoteNode):
         numbers: CallNumbers,
         claim: WorkClaim | None,
         timeout: float | None,
-        attempt: ActorAttempt | None,
+        attempt: ActorAttempt | None = None,
     ) -> Server:
         granted = self._actors().granted(grant, numbers, claim, timeout, cast("Attempt | None", attempt))
         cast("GrantedActor", granted).account = self._account

@@ -230,7 +230,7 @@ class Response(NamedTuple):
     reason: str = ""
     time: int = 0
     receipts: tuple[str, ...] = ()
-    effect: Effect = Effect.CHANGED
+    effect: Effect = Effect.NONE
 
 
 class Outgoing(NamedTuple):

@@ -129,7 +129,7 @@ class Attempt:
                     change = Change.read(split(Receipt, item.value)[1])
                     self.retry.add_earlier(record.removeprefix(prefix), change, item.version)
                     if change.is_undone:
-                        self._undone = f"an earlier attempt may have undone {change.name}.{change.method}"
+                        self._undone = f"an earlier attempt may have undone {change.method} of {change.name}"
 
     def reporter(self) -> Server:
         """See `ActorAttempt`."""
