@@ -8,6 +8,11 @@ from wetware.guest import keyed
 OPENING_BALANCE = 1000
 
 
+async def _use_dependency():
+    if not await keyed.actor("dependency").is_up():
+        raise ConnectionError("the dependency is away")
+
+
 class Account:
     def __init__(self):
         self.last = ""
@@ -17,6 +22,7 @@ class Account:
         self.is_in_order = True
         self.alarms_set = 0
         self.alarms_rung = 0
+        self.is_down = False
 
     def write(self, name):
         before = self.last
@@ -58,6 +64,34 @@ class Account:
 
     def trace(self, text, _salt):
         keyed.emit(text)
+
+    def set_down(self, is_down):
+        self.is_down = is_down
+
+    def is_up(self):
+        """Not read-only, so that a retry could get a stale answer."""
+        return not self.is_down
+
+    async def forward(self, name, salt):
+        await keyed.actor("charges").trace(name, salt)
+
+    def order(self, receiver, count):
+        for number in range(1, count + 1):
+            keyed.send(keyed.actor(receiver).fulfil, keyed.key(), number)
+
+    async def fulfil(self, sender, number):
+        await keyed.actor("charges").trace(f"{sender}/{number}", "")
+        await _use_dependency()
+        self.deposit(sender, number, 0)
+
+    def start_ticking(self, count):
+        keyed.send(self.tick, count, delay=0.1, name="tick")
+
+    async def tick(self, left):
+        await _use_dependency()
+        self.alarms_rung += 1
+        if left > 1:
+            self.start_ticking(left - 1)
 
     @keyed.read_only
     def summary(self):

@@ -15,6 +15,7 @@ from wetware import connect
 from wetware.cluster.keys.key_file import load_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.durable_actors.core.records import FAILING_ATTEMPTS
 from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
 from wetware.raft.testing.linearizability import Operation, check
 
@@ -22,6 +23,12 @@ HOT_KEY = "hot"
 COLD_KEYS = [f"cold{number}" for number in range(12)]
 BANK_KEYS = [f"bank{number}" for number in range(5)]
 PAUSE_SECONDS = 0.05
+JOB = """
+import time
+await accounts["charges"].trace(f"{item}/direct", "")
+await accounts[item].forward(f"{item}/forwarded", time.time() if item == "timed" else "")
+assert await accounts["dependency"].is_up()
+"""
 
 
 class ThreeNodes:
@@ -230,3 +237,52 @@ class Workload:
         expected = Counter(f"{name} {end}" for name in self._worked for end in ("began", "ended"))
         assert self._worked
         assert (traces - expected, expected - traces) == ({}, {})
+
+
+class Outage:
+    """Jobs, messages and a repeating alarm that make a change, and then fail until a dependency is back."""
+
+    JOBS = ("first", "second", "timed")
+    SENDERS = ("shop0", "shop1", "shop2")
+    COUNT = 3
+
+    def __init__(self, client):
+        self._client = client
+        self._accounts = client.actors["Account"]
+
+    async def start(self):
+        """Take the dependency down, and start the work."""
+        accounts = self._accounts
+        await accounts["dependency"].set_down(True)
+        await accounts["clock"].start_ticking(self.COUNT)
+        for sender in self.SENDERS:
+            await accounts[sender].order(f"for {sender}", self.COUNT)
+        jobs = await self._client.jobs("orders")
+        retries = {"max_attempts": 1000, "backoff": 1, "max_backoff": 10, "limits": {"deadline": "10m"}}
+        await jobs.use(JOB, capabilities={"accounts": accounts}, **retries)
+        await jobs.add(self.JOBS)
+
+    async def end(self):
+        """Bring the dependency back once every lane is failing, and check what the work has done."""
+        accounts = self._accounts
+        jobs = await self._client.jobs("orders")
+
+        async def failing():
+            return [each async for each in accounts.messages(failed=True) if each.attempts > FAILING_ATTEMPTS]
+
+        found = await until(failing, lambda found: len(found) > len(self.SENDERS), seconds=600)
+        assert [each for each in found if each.has_failed] == []
+        assert "with other arguments" in (await jobs.result("timed", wait="10m")).attempts[-1].error
+        await accounts["dependency"].set_down(False)
+        for key in self.JOBS[:-1]:
+            assert (await jobs.result(key, wait="10m")).ok
+        await until(accounts["clock"].summary, lambda state: state["alarms_rung"] == self.COUNT, seconds=600)
+        expected = [f"{key}/{way}" for key in self.JOBS for way in ("direct", "forwarded")]
+        for sender in self.SENDERS:
+            done = {sender: self.COUNT}
+            summary = accounts[f"for {sender}"].summary
+            state = await until(summary, lambda state, done=done: state["received"] == done, seconds=600)
+            assert state["is_in_order"]
+            expected += [f"{sender}/{number + 1}" for number in range(self.COUNT)]
+        charges = [name async for _, name in accounts["charges"].events(follow=False)]
+        assert sorted(charges) == sorted(expected)

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 from cluster_account import Account
-from cluster_workload import ThreeNodes, Workload
+from cluster_workload import Outage, ThreeNodes, Workload
 from etcd_server import HAS_ETCD, etcd_server
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from network_namespaces import Network, unavailable_reason
@@ -24,6 +24,7 @@ NO_NETWORK = unavailable_reason()
 NEEDS_ETCD = pytest.mark.skipif(not HAS_ETCD, reason="etcd or aetcd is not installed")
 NIGHTLY = pytest.mark.nightly
 SMALL_STORE = "from wetware.kv.core import keyspace; keyspace.MAX_STORE_BYTES = 4 << 20"
+SHORT_DELAYS = "from wetware.durable_actors.core import turn; turn.MAX_RETRY_SECONDS = 1.0"
 
 
 async def register(client, version, replicas=None):
@@ -170,6 +171,26 @@ async def test_history_is_linearizable_while_nodes_are_killed_and_frozen(fleet, 
     async with cluster(fleet, engine) as (nodes, clients), Workload(clients).running() as workload:
         for index, fault in enumerate(faults):
             await fault(nodes, workload, await host_of_replica(nodes, clients[0], index))
+    assert workload.errors == []
+
+
+@pytest.mark.search
+@pytest.mark.parametrize(
+    ("outage_seconds", "faults"),
+    [pytest.param(0, [], id="short"), pytest.param(180, [kill, freeze], marks=NIGHTLY, id="long")],
+)
+async def test_work_outlasts_an_outage_while_replicas_share_nodes_and_scale(fleet, outage_seconds, faults):
+    if not outage_seconds:
+        fleet.patch(SHORT_DELAYS)
+    async with cluster(fleet, replicas=5) as (nodes, clients), Workload(clients).running() as workload:
+        await (outage := Outage(clients[1])).start()
+        for index, fault in enumerate([*faults, None]):
+            await register(clients[0], 0, replicas=[2, 6, 4][index])
+            await workload.progress()
+            await asyncio.sleep(outage_seconds / (len(faults) + 1))
+            if fault is not None:
+                await fault(nodes, workload, await host_of_replica(nodes, clients[0], index))
+        await outage.end()
     assert workload.errors == []
 
 

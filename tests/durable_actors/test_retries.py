@@ -8,6 +8,7 @@ from guests_fixtures import NEEDS_PYTHON_GUESTS
 from waiting import until
 
 from wetware.durable_actors.core import turn
+from wetware.durable_actors.node.hosts import Hosts
 from wetware.guest import granted, keyed
 
 pytestmark = [pytest.mark.slow, NEEDS_PYTHON_GUESTS]
