@@ -34,6 +34,7 @@ from wetware.durable_actors.core.turn import (
     Seen,
     Status,
     failure,
+    frees_space,
     within_limits,
     writes_for,
 )
@@ -375,6 +376,8 @@ def test_largest_commit_fits_into_a_transaction_with_its_records_of_usage(depth)
     busy = largest(busy._replace(events=[b"x"] * count) for count in range(MAX_EFFECTS, 0, -1))
     assert len(busy.events) == MAX_EFFECTS or depth > 2
     large = largest(CHANGE._replace(reply=Reply(bytes(size))) for size in range(1 << 20, 0, -512))
+    # Each link adds records, so a deep call could fill the reserve by dropping one small event.
+    assert frees_space(request, seen, CHANGE._replace(kept_events=999)) == (depth == 0)
     for outcome in busy, large:
         expect, put, delete = writes_for(request, seen, outcome, 0.0)
         usage = {f"{'u' * 100}{digest_of(each)}": b"1048576 " + each.encode() for each in put}

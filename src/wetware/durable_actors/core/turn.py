@@ -511,12 +511,12 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
     return Writes({key: seen.version(key) for key in expected}, put, delete)
 
 
-def frees_space(seen: Seen, outcome: Outcome) -> bool:
+def frees_space(request: Request, seen: Seen, outcome: Outcome) -> bool:
     """Return whether a turn may commit in a full store: it drops data for good, and adds next to nothing.
 
     Its receipt would otherwise keep it from freeing space. What it drops was charged, which bounds abuse.
     """
-    if not outcome.changes_key or outcome.events or outcome.messages:
+    if not outcome.changes_key or outcome.events or outcome.messages or len(request.origin.links) > 1:
         return False
     drops_data = seen.state if outcome.is_deleted else _head_after(seen, outcome).first > seen.head.first
     growth = max(len(outcome.state) - len(seen.state), 0)

@@ -409,7 +409,7 @@ class ClassHost:
         # A caller that has left may be repeating its call through another node.
         request = call.request._replace(is_repeated=True) if call.is_abandoned else call.request
         writes = writes_for(request, seen, outcome, self._node.clock())
-        space = Space.FINISH if frees_space(seen, outcome) else Space.NEW_DATA
+        space = Space.FINISH if frees_space(request, seen, outcome) else Space.NEW_DATA
         try:
             while writes is not None and (found := await self.records.commit(writes, space)) is not None:
                 if (writes := after_sweep(request, seen, writes, found)) is None:
