@@ -69,9 +69,8 @@ class ActorsServer(wire.Actors_Server):
 
         durable = None
         if claim is not None:
-            durable = DurableCalls(
-                numbers, lambda: (Origin(claim, claim.version), 0), attempt and (lambda: attempt)
-            )
+            running = None if attempt is None else lambda: attempt
+            durable = DurableCalls(numbers, lambda: (Origin(claim, claim.version), 0), running)
         if timeout is None:
             timeout = OUTAGE_SECONDS if claim is None else WORK_OUTAGE_SECONDS
         caller = Caller(_CheckedTransport(self._actors))
