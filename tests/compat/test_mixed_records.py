@@ -111,22 +111,28 @@ class Tally:
 
 
 async def test_old_node_continues_a_job_whose_changes_a_current_node_has_listed(envs, tmp_path):
-    source = "assert [await tally.add(0), await tally.add(1)] == [0, 1]\nassert await state.get('is open')"
+    source = "assert [await tally[item].add(n) for n in (0, 1)] == [0, 1]\nassert await state.get('is open')"
     async with current_node_that_writes(envs, tmp_path) as client:
-        tally = (await client.actors.register(Tally))["a"]
+        tally = await client.actors.register(Tally)
         held = {"tally": tally, "state": client.store.narrowed("state/")}
         jobs = await client.jobs("sums")
         with pytest.raises(OutdatedNodesError):
             await jobs.use(source, capabilities=held, fresh_attempts=True)
         await jobs.use(source, capabilities=held)
-        await jobs.add(["a"])
-        assert "is open" in (await jobs.result("a", wait="8m")).stderr
+        await jobs.add(["during"])
+        assert "is open" in (await jobs.result("during", wait="8m")).stderr
+    with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data") as new:
+        async with client_of(new, tmp_path) as client:
+            await (jobs := await client.jobs("sums")).add(["after"])
+            assert "is open" in (await jobs.result("after", wait="8m")).stderr
+        assert new.stop() == 0
     async with old_node_alone(envs, tmp_path) as client:
         await client.store.put("state/is open", "yes")
         await (jobs := await client.jobs("sums")).retry()
-        result = await jobs.result("a", wait="8m")
-        assert result.ok, result
-        assert await client.actors["Tally"]["a"].add(0) == 1
+        for key in "during", "after":
+            result = await jobs.result(key, wait="8m")
+            assert result.ok, result
+            assert await client.actors["Tally"][key].add(0) == 1
 
 
 class Status(enum.Enum):
