@@ -33,6 +33,8 @@ The archive contains:
   and the other records that `programs/write_typed.py` lists.
 - `durable` (since format 14): an embedded node's directory, with durable actors and a function's journal, as
   `programs/write_durable.py` lists.
+- `retries` (since format 15): an embedded node's directory, with the retried jobs and the message that
+  `programs/write_retries.py` lists.
 - `pickles.json` (since format 13): pickles of public objects, from `programs/pickles.py`. It takes the names
   from the format's `interface_v*.json`, so collect that first.
 - `cache`: one compiled program, of which only the name is valid.
@@ -451,6 +453,7 @@ def main(folder):
     expected["versioned"] = json.loads(run_program(environment(TREE, folder), "write_versioned.py", folder))
     expected["typed"] = make_typed(folder)
     expected["durable"] = make_durable(folder)
+    run_program(environment(TREE, folder), "write_retries.py", folder)
     make_pickles(folder / "pickles.json")
     expected["endpoints"] = asyncio.run(make_route(folder / "run"))
     expected["full"] = asyncio.run(make_full_store(folder / "full"))

@@ -122,6 +122,10 @@ class Cart:
         return self.alarms
 
 
+class LockedError(ValueError):
+    pass
+
+
 class Ledger:
     def __init__(self):
         self.is_locked = False
@@ -132,7 +136,7 @@ class Ledger:
 
     def enter(self, line: Line, *, status: Status):
         if self.is_locked:
-            raise ValueError("the ledger is locked")
+            raise LockedError("the ledger is locked")
         self.entries.append((line, status))
 
     @keyed.read_only

@@ -13,12 +13,13 @@ from decimal import Decimal
 from pathlib import Path
 from unittest import mock
 
-from durable_classes import Cart, Ledger
+from durable_classes import Cart, Ledger, LockedError
 
 import wetware
 from wetware.capnp import frame
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.durable_actors.caller import Caller
+from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.durable_actors.wire import request_fields
 from wetware.schema import actors_capnp
 
@@ -85,7 +86,10 @@ async def write_messages(client, carts, ledgers):
 
 async def write_receipts(client, carts):
     """Leave the receipts of a client's call and of a failed job. Return the repetition of that call."""
-    with mock.patch.object(Caller, "call", autospec=True, side_effect=Caller.call) as call:
+    with (
+        mock.patch.object(Caller, "call", autospec=True, side_effect=Caller.call) as call,
+        mock.patch.object(SpentReceipts, "add"),  # as if the reply had been lost
+    ):
         await carts["client"].add(5)
     repeated = call.call_args.args[1]._replace(attempt=1 << 20, is_repeated=True)
     await carts["client"].add(1)
@@ -115,7 +119,7 @@ async def main(folder):
         wetware.Cluster(node, listen="127.0.0.1:0", multicast=False, ring=ring),
         wetware.connect(ring=ring) as client,
     ):
-        ledgers = await client.actors.register(Ledger)
+        ledgers = await client.actors.register(Ledger, errors=[LockedError])
         carts = await client.actors.register(Cart, capabilities={"ledgers": ledgers})
         await carts["state"].fill()
         await write_events(carts)
