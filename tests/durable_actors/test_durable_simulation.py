@@ -121,10 +121,18 @@ REMOVED_SAFEGUARDS = {
     "the handover lock": ((class_host.ClassHost, "on_routes_changed", lambda _host: None), {7}),
     "the handover delay": ((routing, "HANDOVER_SECONDS", 0.0), {7}),
 }
+RARELY_NEEDED = {"a change is listed for all callers", "a change marks its key"}
+"""Their search takes long. `test_retry_histories.py` scripts their cases."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("safeguard", REMOVED_SAFEGUARDS)
+@pytest.mark.parametrize(
+    "safeguard",
+    [
+        pytest.param(each, marks=[pytest.mark.nightly] * (each in RARELY_NEEDED))
+        for each in REMOVED_SAFEGUARDS
+    ],
+)
 def test_removing_a_safeguard_violates_an_invariant(safeguard, monkeypatch):
     change, invariants = REMOVED_SAFEGUARDS[safeguard]
     monkeypatch.setattr(*change)
