@@ -110,6 +110,7 @@ class Tally:
         return self.count
 
 
+@pytest.mark.nightly
 async def test_old_node_continues_a_job_whose_changes_a_current_node_has_listed(envs, tmp_path):
     source = "assert [await tally[item].add(n) for n in (0, 1)] == [0, 1]\nassert await state.get('is open')"
     async with current_node_that_writes(envs, tmp_path) as client:
