@@ -74,7 +74,6 @@ from wetware.errors import LimitError
 from wetware.kv import embedded
 from wetware.kv.core import keyspace
 from wetware.kv.core.entries import encode_snapshot_parts
-from wetware.kv.core.revision_skips import SKIP_META_ENTRY
 from wetware.kv.core.transaction import Space, Transaction
 from wetware.kv.replica_directory import ReplicaDirectory
 from wetware.raft.core.messages import (
@@ -303,7 +302,7 @@ async def make_skipped(folder):
     with mock.patch.object(embedded, "Options", partial(Options, snapshot_bytes=1000)):
         async with asyncio.timeout(60), wetware.Node(data=place) as node:
             versions["in the snapshot"] = await node.store.put("in the snapshot", bytes(1000))
-            status = node.guests.store.own.engine.node.status
+            status = node.features.kv.store.own.engine.node.status
             while status().snapshot_index < status().applied:  # noqa: ASYNC110 - no event reports it
                 await asyncio.sleep(0.05)
 
@@ -313,7 +312,7 @@ async def make_skipped(folder):
 
     directory = ReplicaDirectory(place.rename(folder / "skipped"))
     assert directory.record_place()  # as a node does that stops before its first request
-    return {"versions": versions, "meta": SKIP_META_ENTRY}
+    return {"versions": versions}
 
 
 async def make_purged(folder):
@@ -354,7 +353,7 @@ async def make_full_store(folder, limit=16_000):
             wetware.Cluster(node, key=ephemeral_key(), runtime=RuntimeDirectory(Path(scratch, "run"))),
         ):
             await node.store.put("data", bytes(limit - 1000))
-            store = node.guests.store
+            store = node.features.kv.store
             while not store.own.engine.keyspace.has_reserve:  # noqa: ASYNC110 - no event reports it
                 await asyncio.sleep(0.05)
             for space in Space:

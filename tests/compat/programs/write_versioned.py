@@ -77,7 +77,7 @@ async def write_work(client):
 
 async def write_sandbox(node, client):
     """Create a sandbox with a key, and give it each kind of loss. Real ones would save an interpreter."""
-    sandboxes, store = (await client.reached()).sandboxes, InternalRecords(node.guests.store.service)
+    sandboxes, store = (await client.reached()).sandboxes, InternalRecords(node.features.kv.store.service)
     created = await sandboxes.create("auto", key="ada", timeout="1h", on_timeout="pause")
     await sandboxes[created.id].pause()
     [item] = [item async for item in store.items(ledger.RECORD_PREFIX)]
