@@ -81,6 +81,21 @@ class Hall:
         if not await keyed.actor(key).allow():
             raise ConnectionError("the payment service is away")
 
+    async def book_if_open(self, who):
+        if who == "ada" and not self.is_open:
+            raise ConnectionError("the payment service is away")
+        self.seats.append(who)
+
+    async def book_all(self, key):
+        errors = []
+        for who in "ada", "bob":
+            try:
+                await keyed.actor(key).book_if_open(who)
+            except Exception as error:  # noqa: BLE001 - it is raised below
+                errors.append(error)
+        if errors:
+            raise RuntimeError(f"{len(errors)} bookings have failed")
+
     async def book_and_enter(self, key):
         await keyed.actor(key).book("ada")
         await granted("count")()
@@ -316,6 +331,15 @@ async def test_retried_message_gets_no_stale_refusal(node, monkeypatch):
     await halls["a"].open()
     assert await until(halls["agent"].read, lambda seats: len(seats) == 2) == ["entered", "next"]
     assert await halls["a"].read() == ["ada"]
+
+
+async def test_message_that_collects_its_errors_does_not_hold_its_successors_for_ever(node, monkeypatch):
+    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 0.001)
+    halls = await node.actors.register(Hall)
+    await halls["agent"].post("book_all", "a")
+    assert await until(halls["agent"].read) == ["next"]
+    assert [each.has_failed async for each in halls.messages()] == [True]
+    assert await halls["a"].read() == ["bob"]
 
 
 @pytest.mark.parametrize(

@@ -140,19 +140,28 @@ def in_turn(*outcomes):
 
 
 # --- errors before a change
-@pytest.mark.parametrize(
-    ("second", "reads"), [("card", False), ("card", True), ("bank", False)], ids=["same", "read", "other"]
-)
+@pytest.mark.parametrize("reads", [False, True])
 @in_virtual_time
-async def test_error_that_the_program_has_made_up_for_is_not_run_again(second, reads):
+async def test_error_that_the_program_has_made_up_for_is_not_run_again(reads):
     stage = Stage(pay=in_turn(failure("the provider is away"), CHANGE), read=in_turn(REFUSAL))
     for _ in range(3):
         call = stage.attempt()
         if reads:
             await call("a", "read")
         assert (await call("a", "pay", "card")).message == "the provider is away"
-        assert not (await call("a", "pay", second)).raised
-    assert stage.changes == [f"pay({second})"]
+        assert not (await call("a", "pay", "card")).raised
+    assert stage.changes == ["pay(card)"]
+
+
+@in_virtual_time
+async def test_error_before_a_change_with_other_arguments_is_neither_replayed_nor_run_before_it():
+    stage = Stage(pay=in_turn(failure("the provider is away"), CHANGE))
+    for raised in "ValueError", WITHHELD, WITHHELD:
+        call = stage.attempt()
+        assert [(await call("a", "pay", each)).raised for each in ("card", "bank")] == [raised, ""]
+    assert stage.changes == ["pay(bank)"]
+    assert not (await call("a", "pay", "card")).raised
+    assert stage.changes == ["pay(bank)", "pay(card)"]
 
 
 @in_virtual_time

@@ -140,7 +140,7 @@ class Change(NamedTuple):
     Attributes:
         name, key, method, arguments: the call. Only as much of the arguments is stored as an error shows.
         checksum: its `call_checksum`.
-        follows_error: whether its caller had seen an earlier call of that key and method fail.
+        follows_error: whether its caller had seen an earlier call with the same arguments fail.
         is_undone: whether a later call may have undone it.
     """
 

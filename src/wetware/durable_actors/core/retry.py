@@ -7,7 +7,7 @@ A call's id depends on its arguments, so its receipt alone stops only an identic
    random value among its arguments. After a read, only a committed call with the same arguments counts.
 2. An earlier call that has changed nothing is answered as before if a change has followed it, so that the
    program reaches that change again. Otherwise it runs again, so that a refusal is not stale.
-3. An earlier error runs again, unless such a committed call has followed it, as in a program's retry loop.
+3. An earlier error runs again, unless a change with the same arguments has followed it, as in a retry loop.
 4. An attempt that has changed a key, and then again while it handled its fatal exception, has no successor:
    that would get the first change's receipt, although the second may have undone it.
 5. Whatever the program sends or reports, it can only stop its own retries, and the memory here is bounded by
@@ -63,10 +63,10 @@ class Retry:
         self._earlier: set[str] = set()
         self._unrepeated: dict[_Target, dict[str, Change]] = {}  # by id
         self._unrepeated_calls = Counter[tuple[_Target, int]]()  # by checksum
-        self._unrepeated_after_errors = Counter[_Target]()
+        self._unrepeated_after_errors = Counter[tuple[_Target, int]]()
         self._changes: dict[str, tuple[_Target, int | None]] = {}  # in order, with this attempt's checksums
         self._read_keys: set[tuple[str, str]] = set()
-        self._failed_targets: set[_Target] = set()
+        self._failed_calls: set[tuple[_Target, int]] = set()
         self._withheld: dict[tuple[_Target, int], list[str]] = {}  # the ids, by target and checksum
         self._withheld_count = 0
         self._resent: set[str] = set()
@@ -89,7 +89,7 @@ class Retry:
 
     def _count_unrepeated(self, change: Change, step: int) -> None:
         self._unrepeated_calls[_Target.of(change), change.checksum] += step
-        self._unrepeated_after_errors[_Target.of(change)] += step * change.follows_error
+        self._unrepeated_after_errors[_Target.of(change), change.checksum] += step * change.follows_error
 
     def take_withheld_id(self, request: Request) -> str | None:
         """Return the id of a withheld call that the program sends again, which must not count as another."""
@@ -122,13 +122,13 @@ class Retry:
         if (listed := unrepeated.pop(request.id, None)) is not None:
             self._count_unrepeated(listed, -1)
         has_rival = bool(self._unrepeated_calls[target, checksum] if is_informed else unrepeated)
-        keeps_error = has_rival and self._unrepeated_after_errors[target] > 0
+        keeps_error = self._unrepeated_after_errors[target, checksum] > 0
         origin = request.origin._replace(
             stale_after=self._last_change,
             must_be_known=keeps_error or (has_rival and listed is None),
             keeps_error=keeps_error,
         )
-        return origin, Change(*target, request.arguments, checksum, target in self._failed_targets)
+        return origin, Change(*target, request.arguments, checksum, (target, checksum) in self._failed_calls)
 
     def on_response(self, request: Request, response: Response) -> Reply:
         """Note the response to a call, and return the reply for the program."""
@@ -151,8 +151,8 @@ class Retry:
 
     def on_error(self, request: Request) -> None:
         """Note that the program has seen a call fail, or has stopped waiting for it."""
-        if len(self._failed_targets) < MAX_COUNTED_CALLS:
-            self._failed_targets.add(_Target.of(request))
+        if len(self._failed_calls) < MAX_COUNTED_CALLS:
+            self._failed_calls.add((_Target.of(request), call_checksum(request.method, request.arguments)))
 
     def _withhold(self, request: Request) -> Reply:
         target = _Target.of(request)
