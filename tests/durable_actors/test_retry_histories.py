@@ -190,8 +190,8 @@ async def test_call_that_never_arrived_is_withheld_if_the_program_has_made_up_fo
 
 
 # --- undone work
-async def report_undo(call):
-    await call.attempt.report_failure([[call_checksum("release", b"")]], has_given_up=False)
+async def report_undo(call, method="release"):
+    await call.attempt.report_failure([[call_checksum(method, b"")]], has_given_up=False)
 
 
 @pytest.mark.parametrize("is_booked", [False, True])
@@ -234,6 +234,44 @@ async def test_undone_work_is_marked_without_any_further_space():
     assert "release may have undone pay" in call.attempt.awaited.dead_end
     assert stage.held() == before
     assert "--fresh" in (await stage.attempt()("a", "pay")).message
+
+
+def forwarding(key, method, outcome=REFUSAL):
+    """Return a method that awaits another key's."""
+
+    async def forward(call, _argument):
+        await call(key, method)
+        return outcome
+
+    return forward
+
+
+@pytest.mark.parametrize("attempts", [1, 2])
+@pytest.mark.parametrize(
+    ("change", "undo", "is_undone"),
+    [
+        (("shop", "book"), ("seats", "release"), True),
+        (("shop", "book_and_count"), ("seats", "release"), True),
+        (("seats", "pay"), ("shop", "cancel"), True),
+        (("shop", "book"), ("desk", "cancel"), True),
+        (("shop", "pay"), ("seats", "release"), False),
+    ],
+)
+@in_virtual_time
+async def test_call_that_has_changed_another_key_counts_as_a_change_of_any(change, undo, is_undone, attempts):
+    stage = Stage(
+        book=forwarding("seats", "pay"),
+        book_and_count=forwarding("seats", "pay", CHANGE),
+        cancel=forwarding("seats", "release"),
+        release=pay,
+    )
+    for _ in range(attempts):
+        call = stage.attempt()
+        await call(*change)
+    await call(*undo)
+    await report_undo(call, undo[1])
+    assert bool(call.attempt.dead_end) == is_undone
+    assert bool((await stage.attempt()(*change)).raised) == is_undone
 
 
 # --- turns that never commit

@@ -56,7 +56,7 @@ MAIL_PREFIX: Final = "actor-mail/"
 FAILING_ATTEMPTS: Final = 5
 """After so many, a message is reported. So many with an error that its class lists are final."""
 _MAX_CHANGE_ARGUMENT_BYTES: Final = 200
-_CHANGE_NUMBERS: Final = struct.Struct(">I??")
+_CHANGE_NUMBERS: Final = struct.Struct(">I???")
 _CLASS_NAME: Final = re.compile(r"\w[\w.-]{0,63}")
 
 
@@ -142,6 +142,7 @@ class Change(NamedTuple):
         checksum: its `call_checksum`.
         follows_error: whether its caller had seen an earlier call with the same arguments fail.
         is_undone: whether a later call may have undone it.
+        is_indirect: whether it has changed another key, through a call that it has awaited.
     """
 
     name: str
@@ -151,11 +152,12 @@ class Change(NamedTuple):
     checksum: int
     follows_error: bool = False
     is_undone: bool = False
+    is_indirect: bool = False
 
     def content(self) -> bytes:
         """Encode it. Its flags do not affect the size."""
         names = f"{self.name}\n{self.key}\n{self.method}\n".encode()
-        numbers = _CHANGE_NUMBERS.pack(self.checksum, self.follows_error, self.is_undone)
+        numbers = _CHANGE_NUMBERS.pack(self.checksum, self.follows_error, self.is_undone, self.is_indirect)
         return numbers + names + self.arguments[:_MAX_CHANGE_ARGUMENT_BYTES]
 
     @classmethod

@@ -9,7 +9,8 @@ A call's id depends on its arguments, so its receipt alone stops only an identic
    program reaches that change again. Otherwise it runs again, so that a refusal is not stale.
 3. An earlier error runs again, unless a change with the same arguments has followed it, as in a retry loop.
 4. An attempt that has changed a key, and then again while it handled its fatal exception, has no successor:
-   that would get the first change's receipt, although the second may have undone it.
+   that would get the first change's receipt, although the second may have undone it. A call that has
+   changed other keys counts as a change of every key.
 5. Whatever the program sends or reports, it can only stop its own retries, and the memory here is bounded by
    `MAX_COUNTED_CALLS`, and by the stored changes.
 
@@ -28,7 +29,7 @@ from wetware.durable_actors.core.turn import Effect, Reply
 from wetware.work.core.call_keys import MAX_COUNTED_CALLS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
 
     from wetware.durable_actors.core.turn import Origin, Request, Response
 
@@ -175,17 +176,22 @@ class Retry:
             target, _ = next(iter(self._withheld))
             self.dead_end = self.dead_end or f"it has called {target} with other arguments than before"
 
-    def undone_by(self, checksums: Iterable[int]) -> Iterator[tuple[str, str, str]]:
-        """Yield the calls that those of a fatal handler may have undone: the class, the id, and why."""
+    def undone_by(
+        self, checksums: Iterable[int], listed: Mapping[str, Change] | None
+    ) -> Iterator[tuple[str, str]]:
+        """Yield the calls that those of a fatal handler may have undone: the id, and why.
+
+        `listed` has the committed changes, by id. If it is None, any call may have changed any key.
+        """
         unmatched = Counter[int | None](checksums)
-        changed_again: dict[tuple[str, str], _Target] = {}
+        changed_again: dict[tuple[str, str] | None, _Target] = {}  # None stands for any key
         for call_id, (target, checksum) in reversed(self._changes.items()):
+            is_indirect = listed is None or (call_id in listed and listed[call_id].is_indirect)
+            key = None if is_indirect else (target.name, target.key)
             if unmatched[checksum] > 0:
                 unmatched[checksum] -= 1
-                changed_again[target.name, target.key] = target
-            elif (undoing := changed_again.get((target.name, target.key))) is not None:
-                yield (
-                    target.name,
-                    call_id,
-                    f"{undoing} may have undone {target.method} while the error was handled",
-                )
+                changed_again[key] = target
+            elif listed is None or call_id in listed:
+                rival = next(iter(changed_again), None) if is_indirect else key
+                if (undoing := changed_again.get(rival) or changed_again.get(None)) is not None:
+                    yield call_id, f"{undoing} may have undone {target.method} while the error was handled"

@@ -32,6 +32,7 @@ from wetware.base.backoff import exponential_delay
 from wetware.base.guest_protocol.turns import MAX_EFFECTS, MAX_STATE_BYTES
 from wetware.durable_actors.core.records import (
     FAILING_ATTEMPTS,
+    Change,
     ClassKeys,
     ClassRecord,
     Head,
@@ -491,7 +492,9 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
         if claim is not None and request.origin.links and outcome.is_change:
             header = joined(Receipt(claim=claim.record, run=claim.run))
             for link in request.origin.links:
-                put[account_prefix(keys.account) + link.record] = header + link.change
+                is_indirect = outcome.awaited.has_changed or link is not request.origin.links[-1]
+                change = Change.read(link.change)._replace(is_indirect=is_indirect)
+                put[account_prefix(keys.account) + link.record] = header + change.content()
             for record, link in _marks(keys, request).items():
                 expected.append(record)
                 put[record] = header + link.run.encode()

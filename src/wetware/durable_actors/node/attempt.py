@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from itertools import chain, islice
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.attempts import MAX_HANDLED_ERRORS, MAX_HANDLER_CALLS
@@ -20,11 +20,11 @@ from wetware.durable_actors.core.records import Change, ClassKeys, Receipt, acco
 from wetware.durable_actors.core.retry import Retry
 from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Awaited, Link, Reply, Status, Writes
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
-from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
+from wetware.kv.core.transaction import Space
 from wetware.spawn.calls.host_objects import exported
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.durable_actors.caller import Caller
@@ -61,7 +61,7 @@ class Attempt:
     @property
     def dead_end(self) -> str:
         """See `Retry`."""
-        return self.retry.dead_end
+        return self._undone or self.retry.dead_end
 
     @property
     def awaited(self) -> Awaited:
@@ -82,7 +82,6 @@ class Attempt:
         if self._outdated:
             return _OUTDATED
         if self._undone:
-            self.retry.dead_end = self._undone
             return Reply(
                 raised="RuntimeError", message=f"{self._undone}: retry with --fresh, or `fresh=True`"
             )
@@ -123,13 +122,18 @@ class Attempt:
             return self._is_compared
 
     async def _load_changes(self) -> None:
+        async for call_id, change, version in self._listed_changes():
+            self.retry.add_earlier(call_id, change, version)
+            if change.is_undone:
+                self._undone = f"an earlier attempt may have undone {change.method} of {change.name}"
+
+    async def _listed_changes(self) -> AsyncIterator[tuple[str, Change, int]]:
+        """Yield the changes of all attempts, with their ids and versions."""
         for prefix in self._lists.values():
             async for items in self._records.pages(prefix):
                 for record, item in items.items():
                     change = Change.read(split(Receipt, item.value)[1])
-                    self.retry.add_earlier(record.removeprefix(prefix), change, item.version)
-                    if change.is_undone:
-                        self._undone = f"an earlier attempt may have undone {change.method} of {change.name}"
+                    yield record.removeprefix(prefix), change, item.version
 
     def reporter(self) -> Server:
         """See `ActorAttempt`."""
@@ -137,24 +141,31 @@ class Attempt:
 
     async def report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
         """Serve `ATTEMPT_GRANT`. It adds no record and no byte to the store."""
-        if self._has_reported or not self._is_compared:
+        if self._has_reported or self._undone or not self._is_compared:
             return
         self._has_reported = True
         if has_given_up:
             self.retry.on_given_up()
-        undone = (self.retry.undone_by(each[:MAX_HANDLER_CALLS]) for each in handlers[:MAX_HANDLED_ERRORS])
-        suspects = islice(chain.from_iterable(undone), MAX_TRANSACTION_KEYS)
-        if not (reasons := {self._record(name, call_id): why for name, call_id, why in suspects}):
-            return
-        # The suspicion stands, unless the store shows that none of these calls has committed.
-        earlier, self.retry.dead_end = self.dead_end, next(iter(reasons.values()))
-        with suppress(WetwareError):
-            found, _ = await self._records.get(reasons)
-            record = next(filter(found.__contains__, reasons), "")
-            self.retry.dead_end = reasons.get(record, earlier)
-            if record:  # the flag stops an operator's retry too, and that of the work behind a turn
-                header, change = split(Receipt, found[record].value)
-                flagged = joined(header, Change.read(change)._replace(is_undone=True).content())
-                await self._records.commit(
-                    Writes({record: found[record].version}, {record: flagged}), Space.FINISH
-                )
+        # The suspicion stands, unless the store shows that these calls have changed other keys, or none.
+        _, self._undone = self._first_undone(handlers, None)
+        if self._undone:
+            with suppress(WetwareError):
+                listed = {call_id: change async for call_id, change, _ in self._listed_changes()}
+                call_id, self._undone = self._first_undone(handlers, listed)
+                if call_id:
+                    await self._flag_as_undone(self._record(listed[call_id].name, call_id))
+
+    def _first_undone(
+        self, handlers: list[list[int]], listed: Mapping[str, Change] | None
+    ) -> tuple[str, str]:
+        found = (
+            self.retry.undone_by(each[:MAX_HANDLER_CALLS], listed) for each in handlers[:MAX_HANDLED_ERRORS]
+        )
+        return next(chain.from_iterable(found), ("", ""))
+
+    async def _flag_as_undone(self, record: str) -> None:
+        """Stop an operator's retry too, and that of the work behind a turn."""
+        if (found := (await self._records.get([record]))[0].get(record)) is not None:
+            header, change = split(Receipt, found.value)
+            flagged = joined(header, Change.read(change)._replace(is_undone=True).content())
+            await self._records.commit(Writes({record: found.version}, {record: flagged}), Space.FINISH)
