@@ -9,7 +9,9 @@ from virtual_time import in_virtual_time
 from waiting import until
 
 from wetware.durable_actors import spent_receipts
+from wetware.durable_actors.core import turn
 from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS
+from wetware.durable_actors.node.postman import Postman
 from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.durable_actors.wire import read_receipts
 from wetware.errors import BrokenError, LimitError
@@ -39,6 +41,13 @@ class Room:
     def tidy(self, keep, size=0):
         keyed.trim(keep=keep)
         return "x" * size
+
+    def fail(self):
+        raise ValueError("x" * 5000)
+
+    def post(self):
+        keyed.send(keyed.actor("filler").fail)
+        keyed.send(keyed.actor("filler").tidy, 0)
 
     def close(self):
         keyed.delete()
@@ -140,6 +149,45 @@ async def test_trimming_and_deleting_work_at_a_full_quota(cluster, monkeypatch):
     await rooms["filler"].close()
     await rooms["large"].say(50_000)
     assert {each.key: each.events async for each in rooms.keys()} == {"large": 3, "tiny": 0}  # noqa: SIM118
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_message_that_raises_at_a_full_quota_is_listed_and_can_be_discarded(cluster, monkeypatch):
+    monkeypatch.setattr(SpentReceipts, "add", lambda *_: None)
+    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 0.001)
+    rooms = await with_quota(cluster, "200KiB")
+    with monkeypatch.context() as paused:
+        paused.setattr(Postman, "_now", lambda _: None)
+        await rooms["sender"].post()
+        await fill(rooms["filler"])
+
+    async def listed(**options):
+        return [each async for each in rooms.messages(**options)]
+
+    (message,) = await until(lambda: listed(failed=True))
+    assert (message.method, await rooms.discard(message.id)) == ("fail", 1)
+    await until(listed, lambda left: not left)
+    assert {each.key: each.events async for each in rooms.keys()}["filler"] == 0  # noqa: SIM118
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_trims_that_add_more_than_they_free_stop_at_twice_the_quota(cluster, monkeypatch):
+    monkeypatch.setattr(SpentReceipts, "add", lambda *_: None)
+    rooms = await with_quota(cluster, "30KiB")
+    for _ in range(3):
+        await rooms["tiny"].say(1, times=50)
+    await fill(rooms["filler"])
+
+    async def trim_one_by_one():
+        for keep in reversed(range(150)):
+            await rooms["tiny"].tidy(keep, size=250)
+
+    with pytest.raises(LimitError, match=f"may hold {2 * 30 << 10} bytes"):
+        await trim_one_by_one()
+    await rooms["tiny"].tidy(0)
+    await rooms.delete("filler")
 
 
 @NEEDS_PYTHON_GUESTS

@@ -517,7 +517,7 @@ def writes_for(request: Request, seen: Seen, outcome: Outcome, now: float) -> Wr
 def frees_space(request: Request, seen: Seen, outcome: Outcome) -> bool:
     """Return whether a turn may commit in a full store: it drops data for good, and adds next to nothing.
 
-    Its receipt would otherwise keep it from freeing space. What it drops was charged, which bounds abuse.
+    Its receipt would otherwise keep it from freeing space. Twice the quota bounds abuse.
     """
     if not outcome.changes_key or outcome.events or outcome.messages or len(request.origin.links) > 1:
         return False

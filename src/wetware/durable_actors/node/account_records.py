@@ -69,8 +69,13 @@ class AccountRecords:
                 after = next(reversed(items))
                 yield items
 
-    async def commit(self, writes: Writes, space: Space = Space.NEW_DATA) -> Mapping[str, Item] | None:
-        """Commit, and return None. After a conflict, return those of the expected records that exist."""
+    async def commit(
+        self, writes: Writes, space: Space = Space.NEW_DATA, *, is_capped: bool = False
+    ) -> Mapping[str, Item] | None:
+        """Commit, and return None. After a conflict, return those of the expected records that exist.
+
+        `Space.FINISH` can exceed the quota, but with `is_capped` only up to twice its size.
+        """
         transaction = Transaction(
             {RESERVED_PREFIX + key: version for key, version in writes.expect.items()},
             {RESERVED_PREFIX + key: value for key, value in writes.put.items()},
@@ -82,7 +87,8 @@ class AccountRecords:
             outcome = await self._service.engine().commit(transaction)
         else:
             # What frees space must not wait for space, but it counts.
-            limits = {} if space is Space.FINISH else {"": quota}
+            extended = {"": 2 * quota} if is_capped else {}
+            limits = extended if space is Space.FINISH else {"": quota}
             outcome = await self._service.usage(self.account).commit(transaction, limits, 0)
         return None if outcome else {item.key[_PREFIX_LENGTH:]: item for item in outcome.found}
 

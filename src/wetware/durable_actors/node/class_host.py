@@ -20,6 +20,7 @@ import enum
 import math
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from wetware.base.guest_protocol.turns import SHOW_METHOD
@@ -409,9 +410,13 @@ class ClassHost:
         # A caller that has left may be repeating its call through another node.
         request = call.request._replace(is_repeated=True) if call.is_abandoned else call.request
         writes = writes_for(request, seen, outcome, self._node.clock())
-        space = Space.FINISH if frees_space(request, seen, outcome) else Space.NEW_DATA
+        # A message must be listed as failing, so that it can be discarded. Its error has a bounded size.
+        is_failed_message = request.message is not None and bool(outcome.reply.raised)
+        space = Space.FINISH if is_failed_message or frees_space(request, seen, outcome) else Space.NEW_DATA
+        # An operator's deletion must also work after the quota was lowered. It adds one receipt for a key.
+        commit = partial(self.records.commit, space=space, is_capped=request.method != DELETE_METHOD)
         try:
-            while writes is not None and (found := await self.records.commit(writes, space)) is not None:
+            while writes is not None and (found := await commit(writes)) is not None:
                 if (writes := after_sweep(request, seen, writes, found)) is None:
                     return None
         except LimitError as error:
