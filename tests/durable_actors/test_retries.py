@@ -1,6 +1,7 @@
 """A retried job or message makes no change twice, and gets no stale refusal."""
 
 import asyncio
+import contextlib
 import time
 
 import pytest
@@ -62,6 +63,14 @@ class Hall:
         except ConnectionError:
             await keyed.actor(key).release("ada")
             raise
+
+    async def try_to_book(self, key):
+        with contextlib.suppress(RuntimeError):
+            await keyed.actor("trip").book_and_undo(key)
+        await keyed.actor(key).book_if_open("ada")
+
+    async def book_through_a_trip(self, key):
+        await keyed.actor("trip").book_and_undo(key)
 
     async def book_and_leave_a_task(self, key):
         async def hold():
@@ -340,6 +349,26 @@ async def test_message_that_collects_its_errors_does_not_hold_its_successors_for
     assert await until(halls["agent"].read) == ["next"]
     assert [each.has_failed async for each in halls.messages()] == [True]
     assert await halls["a"].read() == ["bob"]
+
+
+async def test_undone_call_ends_a_message_only_if_its_error_does(node, monkeypatch):
+    monkeypatch.setattr(turn, "FIRST_RETRY_SECONDS", 0.001)
+    monkeypatch.setattr(turn, "MAX_RETRY_SECONDS", 0.01)
+    halls = await node.actors.register(Hall)
+
+    async def failing():
+        return [each async for each in halls.messages(failed=True)]
+
+    await halls["agent"].post("try_to_book", "a")
+    assert [each.has_failed for each in await until(failing)] == [False]
+    await halls["a"].open()
+    assert await until(halls["agent"].read) == ["next"]
+    assert await halls["a"].read() == ["ada"]
+
+    await halls["agent"].post("book_through_a_trip", "b")
+    (message,) = await until(failing)
+    assert (message.has_failed, message.attempts) == (True, 1)
+    assert "book_and_undo cannot be repeated" in message.error
 
 
 @pytest.mark.parametrize(

@@ -88,6 +88,7 @@ class Stage:
             def call(key, method, argument=""):
                 return awaited_call(node, calls, key, method, argument.encode())
 
+            call.attempt = calls._running_attempt()
             try:
                 outcome = await self.methods[turn.request.method](call, turn.request.arguments.decode())
             except WetwareError as error:
@@ -191,7 +192,7 @@ async def test_call_that_never_arrived_is_withheld_if_the_program_has_made_up_fo
 
 # --- undone work
 async def report_undo(call, method="release"):
-    await call.attempt.report_failure([[call_checksum(method, b"")]], has_given_up=False)
+    await call.attempt.report_failure([[call_checksum(method, b"")]], [], has_given_up=False)
 
 
 @pytest.mark.parametrize("is_booked", [False, True])
@@ -272,6 +273,24 @@ async def test_call_that_has_changed_another_key_counts_as_a_change_of_any(chang
     await report_undo(call, undo[1])
     assert bool(call.attempt.dead_end) == is_undone
     assert bool((await stage.attempt()(*change)).raised) == is_undone
+
+
+@in_virtual_time
+async def test_error_of_a_turn_that_has_undone_its_work_stays_and_ends_only_a_caller_that_it_fails():
+    async def book(call, _argument):
+        await call("seats", "pay")
+        await call("seats", "release")
+        await report_undo(call)
+        return failure("sold out")
+
+    stage = Stage(book=book, release=pay)
+    for _ in range(2):
+        call = stage.attempt()
+        assert (await call("trip", "book")).message == "sold out"
+        assert (call.attempt.dead_end, call.attempt.awaited.has_changed) == ("", True)
+    await call.attempt.report_failure([], [call_checksum("book", b"")], has_given_up=False)
+    assert "book cannot be repeated" in call.attempt.dead_end
+    assert stage.changes == ["pay()", "release()"]
 
 
 # --- turns that never commit

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import deque
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
@@ -19,7 +19,6 @@ from wetware.base.guest_protocol.attempts import (
     ATTEMPT_GRANT,
     MAX_HANDLED_ERRORS,
     MAX_HANDLER_CALLS,
-    call_checksum,
 )
 from wetware.base.values import plain_data
 from wetware.errors import LocalError
@@ -30,12 +29,14 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
     from contextlib import AbstractContextManager
 
-__all__ = ["IS_WATCHED", "finish", "note_call", "note_failure", "passing_on_handled_error"]
+__all__ = ["IS_WATCHED", "finish", "note_failure", "noting_call", "passing_on_handled_error"]
 __all__ += ["repeat_withheld", "watch"]
 
 IS_WATCHED: Final = [False]
 _FIRST_PAUSE_SECONDS: Final = 0.01
 _MAX_PAUSE_SECONDS: Final = 1.0
+_RAISING_CALL: Final = "_call_checksum"
+"""The attribute of an exception that a call has raised."""
 _INHERITED: Final[ContextVar[BaseException | None]] = ContextVar("handled exception", default=None)
 """The exception that was being handled when the running task was created, as for `gather` or `shield`."""
 
@@ -46,6 +47,7 @@ class _Attempt:
     Attributes:
         handlers: the latest exceptions by their ids, each with the calls that were made while handling it.
         causes: the calls of those that have led to the failure.
+        failed_calls: the calls that have raised one of those.
         withheld: the tasks whose calls are withheld.
         round: resolves when they try again, with whether the program was idle.
         passed: how many withheld calls have run or were cancelled.
@@ -54,6 +56,7 @@ class _Attempt:
     def __init__(self) -> None:
         self.handlers: dict[int, tuple[BaseException, deque[int]]] = {}
         self.causes: list[deque[int]] = []
+        self.failed_calls: list[int] = []
         self.has_given_up = False
         self.withheld: set[object] = set()
         self.round: asyncio.Future[bool] | None = None
@@ -100,15 +103,22 @@ def _chain(*errors: BaseException | None) -> Iterator[BaseException]:
             yield error
 
 
-def note_call(method: str, arguments: bytes) -> None:
-    """Note a call that is about to be sent."""
+@contextmanager
+def noting_call(checksum: int, log: AbstractContextManager[object]) -> Iterator[None]:
+    """Note the call that is made in this context, and mark its exception. Also enter its `log`."""
     handlers = _current[0].handlers
     for error in _chain(sys.exception(), _INHERITED.get()):
         entry = handlers.pop(id(error), None) or (error, deque(maxlen=MAX_HANDLER_CALLS))
-        entry[1].append(call_checksum(method, arguments))
+        entry[1].append(checksum)
         handlers[id(error)] = entry
         if len(handlers) > MAX_HANDLED_ERRORS:  # an exception keeps its frames alive
             del handlers[next(iter(handlers))]
+    try:
+        with log:
+            yield
+    except Exception as raised:
+        vars(raised)[_RAISING_CALL] = checksum
+        raise
 
 
 def note_failure(error: BaseException) -> None:
@@ -116,6 +126,9 @@ def note_failure(error: BaseException) -> None:
     attempt = _current[0]
     fatal = attempt.handlers.keys() & map(id, _chain(error)) if attempt.handlers else ()
     attempt.causes += [attempt.handlers.pop(each)[1] for each in fatal]
+    attempt.failed_calls += [
+        vars(each)[_RAISING_CALL] for each in _chain(error) if _RAISING_CALL in vars(each)
+    ]
 
 
 def finish(*, has_failed: bool) -> None:
@@ -128,8 +141,9 @@ def finish(*, has_failed: bool) -> None:
     # The failure has cancelled the other tasks, whose handlers may undo their work too.
     cancelled = [calls for error, calls in attempt.handlers.values() if type(error) is asyncio.CancelledError]
     handlers = [list(calls) for calls in (*attempt.causes, *cancelled)][:MAX_HANDLED_ERRORS]
-    if handlers or attempt.has_given_up:
-        direct_calls.call_and_block(ATTEMPT_GRANT, plain_data.encode([[handlers, attempt.has_given_up], {}]))
+    report = [handlers, attempt.failed_calls[:MAX_HANDLER_CALLS], attempt.has_given_up]
+    if any(report):
+        direct_calls.call_and_block(ATTEMPT_GRANT, plain_data.encode([report, {}]))
 
 
 # --- withheld calls

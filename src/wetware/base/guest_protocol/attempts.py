@@ -11,10 +11,11 @@ from typing import Final
 __all__ = ["ATTEMPT_GRANT", "MAX_HANDLED_ERRORS", "MAX_HANDLER_CALLS", "WITHHELD", "call_checksum"]
 
 ATTEMPT_GRANT: Final = "_own_attempt"
-"""The function that a failing program calls once, with `handlers` and `has_given_up`.
+"""The function that a failing program calls once, with `handlers`, `failed_calls` and `has_given_up`.
 
 `handlers` has a list for each exception that has led to the failure: the `call_checksum` of each call that
-was made while it was being handled. `has_given_up` says whether a withheld call has raised.
+was made while it was being handled. `failed_calls` has that of each call which has raised one of those
+exceptions. `has_given_up` says whether a withheld call has raised.
 """
 MAX_HANDLED_ERRORS: Final = 16
 MAX_HANDLER_CALLS: Final = 1000

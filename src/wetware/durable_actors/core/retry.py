@@ -71,6 +71,7 @@ class Retry:
         self._withheld: dict[tuple[_Target, int], list[str]] = {}  # the ids, by target and checksum
         self._withheld_count = 0
         self._resent: set[str] = set()
+        self._dead_end_calls: dict[int, _Target] = {}  # by checksum; each has a stored change
 
     @property
     def has_changed(self) -> bool:
@@ -133,12 +134,12 @@ class Retry:
 
     def on_response(self, request: Request, response: Response) -> Reply:
         """Note the response to a call, and return the reply for the program."""
-        if response.effect is not Effect.CHANGED:
+        if response.effect not in (Effect.CHANGED, Effect.DEAD_END):
             self.on_no_change(request)
         if response.effect is Effect.WITHHELD:
             return self._withhold(request)
         if response.effect is Effect.DEAD_END:
-            self.dead_end = self.dead_end or f"{_Target.of(request)} cannot be repeated"
+            self._dead_end_calls[call_checksum(request.method, request.arguments)] = _Target.of(request)
         if response.reply.raised:
             self.on_error(request)
         elif response.effect is Effect.NONE:
@@ -170,11 +171,13 @@ class Retry:
             "committed: pass the same arguments in each attempt, or first read the key",
         )
 
-    def on_given_up(self) -> None:
-        """Note that the program has failed after it gave up a withheld call."""
-        if self._withheld:
+    def on_failure(self, failed_calls: Iterable[int], *, has_given_up: bool) -> None:
+        """Note that the program has failed; see `ATTEMPT_GRANT`."""
+        if (target := next(filter(None, map(self._dead_end_calls.get, failed_calls)), None)) is not None:
+            self.dead_end = f"{target} cannot be repeated"
+        elif has_given_up and self._withheld:
             target, _ = next(iter(self._withheld))
-            self.dead_end = self.dead_end or f"it has called {target} with other arguments than before"
+            self.dead_end = f"it has called {target} with other arguments than before"
 
     def undone_by(
         self, checksums: Iterable[int], listed: Mapping[str, Change] | None

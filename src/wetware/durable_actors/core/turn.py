@@ -10,7 +10,8 @@ depends on these rules alone, and neither on routing nor on clocks:
 3. If another attempt may exist, the turn writes its receipt even if it has failed or changed nothing.
    Otherwise that attempt could commit after the caller has seen this one's reply.
 4. An error's receipt stops only the attempts up to its own, so a later one runs the method again. `Origin`
-   has two exceptions for retried work: an error that stays, and a stale receipt that does not.
+   has two exceptions for retried work: an error that stays, and a stale receipt that does not. The error of
+   a turn that may have undone its awaited calls stays too.
 5. A receipt is deleted only when no attempt can commit without it. Usually, its caller has the reply to the
    only attempt that may have run. Otherwise `ClassRecord.swept` has passed the call's stamp by then, or for a
    call of stored work, the claim that each commit expects is gone for good.
@@ -83,6 +84,8 @@ MAX_RETRY_SECONDS: Final = 60.0
 """The longest delay between a message's attempts, and so between the end of an outage and its delivery."""
 MAX_SPENT_RECEIPTS: Final = 1000
 """In one response. The sweeper finds any others."""
+_FINAL_EPOCH: Final = 1 << 62
+"""Of an error's receipt that no attempt may pass."""
 _MAX_STORED_ERROR_LENGTH: Final = 1000
 _MAX_BYTES_OVER_QUOTA: Final = 256
 """What a turn that frees space may add in its reply and its state."""
@@ -253,12 +256,14 @@ class Awaited(NamedTuple):
         has_changed: whether one of them may have changed a key, in this run or an earlier one.
         dead_end: why the turn must not run again if it fails; empty if it may.
         outdated: the run that one of them has found `OUTDATED`, if any.
+        is_undone: whether one of them may have undone another, so that only a fresh run can succeed.
     """
 
     receipts: tuple[str, ...] = ()
     has_changed: bool = False
     dead_end: str = ""
     outdated: str = ""
+    is_undone: bool = False
 
     def after_rerun(self) -> Awaited:
         """Return it for a turn that has run before. The calls of that run may still be on their way."""
@@ -393,7 +398,9 @@ def _answer_from_receipt(request: Request, keys: ClassKeys, found: Item) -> Resp
     receipt, result = split(Receipt, found.value)
     origin = request.origin
     effect = Effect.REPLAYED if receipt.raised or receipt.epoch else Effect.CHANGED
-    if receipt.raised:
+    if receipt.epoch == _FINAL_EPOCH:
+        effect = Effect.DEAD_END
+    elif receipt.raised:
         if (origin.epoch, request.attempt) > (receipt.epoch, receipt.attempt) and not origin.keeps_error:
             return None
     # Under the same claim, the run that has seen the old reply could still commit.
@@ -561,7 +568,8 @@ def _receipt_for(request: Request, outcome: Outcome) -> bytes:
     result = reply.result
     if reply.raised:
         message = reply.message[:_MAX_STORED_ERROR_LENGTH]
-        receipt = Receipt(reply.raised, message, request.origin.epoch, request.attempt)
+        epoch = _FINAL_EPOCH if outcome.awaited.is_undone else request.origin.epoch
+        receipt = Receipt(reply.raised, message, epoch, request.attempt)
         result = result if len(result) <= _MAX_PAYLOAD_BYTES else b""  # the fields of a listed exception
     if (claim := request.origin.claim) is not None:
         receipt = replace(receipt, claim=claim.record, run=claim.run)

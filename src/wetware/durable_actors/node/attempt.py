@@ -66,7 +66,9 @@ class Attempt:
     @property
     def awaited(self) -> Awaited:
         """What the calls have done so far."""
-        return Awaited(tuple(self._receipts), self.retry.has_changed, self.dead_end, self._outdated)
+        return Awaited(
+            tuple(self._receipts), self.retry.has_changed, self.dead_end, self._outdated, bool(self._undone)
+        )
 
     def release(self) -> None:
         """See `ActorAttempt`."""
@@ -139,13 +141,14 @@ class Attempt:
         """See `ActorAttempt`."""
         return exported(self.report_failure)
 
-    async def report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
+    async def report_failure(
+        self, handlers: list[list[int]], failed_calls: list[int], has_given_up: bool
+    ) -> None:
         """Serve `ATTEMPT_GRANT`. It adds no record and no byte to the store."""
         if self._has_reported or self._undone or not self._is_compared:
             return
         self._has_reported = True
-        if has_given_up:
-            self.retry.on_given_up()
+        self.retry.on_failure(failed_calls[:MAX_HANDLER_CALLS], has_given_up=has_given_up)
         # The suspicion stands, unless the store shows that these calls have changed other keys, or none.
         _, self._undone = self._first_undone(handlers, None)
         if self._undone:

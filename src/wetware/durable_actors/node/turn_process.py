@@ -142,8 +142,10 @@ class TurnCalls:
         self._attempt = self._attempt or Attempt(rights.caller, rights.records, [rights.name], request.id)
         return self._attempt
 
-    async def _report_failure(self, handlers: list[list[int]], has_given_up: bool) -> None:
-        await self._running_attempt().report_failure(handlers, has_given_up)
+    async def _report_failure(
+        self, handlers: list[list[int]], failed_calls: list[int], has_given_up: bool
+    ) -> None:
+        await self._running_attempt().report_failure(handlers, failed_calls, has_given_up)
 
     def _running(self) -> Turn:
         if self._turn is None:
