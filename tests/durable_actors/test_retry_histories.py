@@ -4,6 +4,8 @@ import asyncio
 import contextlib
 import itertools
 import random
+import tracemalloc
+import weakref
 from collections import Counter
 from types import SimpleNamespace
 
@@ -24,6 +26,7 @@ from wetware.durable_actors.core.records import (
     joined,
     split,
 )
+from wetware.durable_actors.core.retry import Retry
 from wetware.durable_actors.core.turn import (
     Link,
     Origin,
@@ -448,6 +451,43 @@ def test_largest_commit_fits_into_a_transaction_with_its_records_of_usage(depth)
         expect, put, delete = writes_for(request, seen, outcome, 0.0)
         usage = {f"{'u' * 100}{digest_of(each)}": b"1048576 " + each.encode() for each in put}
         Transaction(expect, put | usage, (*delete, *map(digest_of, delete))).check()
+
+
+# --- memory
+def test_calls_that_store_nothing_take_little_memory():
+    retry = Retry()
+    tracemalloc.start()
+    try:
+        for number in range(30_000):
+            request = Request(KEYS.name, f"{number:0256}", "m" * 80, b"", digest_of(number))
+            retry.on_read(request.name, f"{-number:0256}")
+            retry.on_call(request)
+            retry.on_error(request)
+        size, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert size < 4 << 20
+
+
+@in_virtual_time
+async def test_undo_is_detected_after_more_calls_than_are_remembered(monkeypatch):
+    monkeypatch.setattr("wetware.durable_actors.core.retry.MAX_REMEMBERED_CALLS", 2)
+    stage = Stage(release=pay)
+    call = stage.attempt()
+    for key in "abcd":
+        await call(key, "pay")
+    await call("a", "release")
+    await report_undo(call)
+    assert "release may have undone pay" in call.attempt.dead_end
+
+
+@in_virtual_time
+async def test_idle_process_does_not_keep_its_last_attempt():
+    node = Stage().x
+    calls = turn_calls(node, SimpleNamespace(request=Request(KEYS.name, "a", "pay", b"", digest_of())))
+    attempt = weakref.ref(calls._running_attempt())
+    calls.set_turn(None)
+    assert attempt() is None
 
 
 # --- listed errors

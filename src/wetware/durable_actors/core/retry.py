@@ -12,7 +12,7 @@ A call's id depends on its arguments, so its receipt alone stops only an identic
    that would get the first change's receipt, although the second may have undone it. A call that has
    changed other keys counts as a change of every key.
 5. Whatever the program sends or reports, it can only stop its own retries, and the memory here is bounded by
-   `MAX_COUNTED_CALLS`, and by the stored changes.
+   `MAX_REMEMBERED_CALLS`, and by the stored changes.
 
 Tests: `tests/durable_actors/test_retries.py`, `test_retry_histories.py` and `test_durable_simulation.py`.
 """
@@ -20,20 +20,23 @@ Tests: `tests/durable_actors/test_retries.py`, `test_retry_histories.py` and `te
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, NamedTuple
+from itertools import chain
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.guest_protocol.attempts import WITHHELD, call_checksum
 from wetware.durable_actors.core.call_text import describe_arguments
 from wetware.durable_actors.core.records import Change
 from wetware.durable_actors.core.turn import Effect, Reply
-from wetware.work.core.call_keys import MAX_COUNTED_CALLS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Container, Iterable, Iterator, Mapping
 
     from wetware.durable_actors.core.turn import Origin, Request, Response
 
 __all__ = ["Retry"]
+
+MAX_REMEMBERED_CALLS: Final = 4096
+"""Of each kind, since no account is charged for them. Forgetting one never lets a change be made twice."""
 
 
 class _Target(NamedTuple):
@@ -62,12 +65,14 @@ class Retry:
         self.dead_end = ""
         self._last_change = 1  # the revision of the latest earlier change
         self._earlier: set[str] = set()
+        self._earlier_keys: set[tuple[str, str]] = set()
         self._unrepeated: dict[_Target, dict[str, Change]] = {}  # by id
         self._unrepeated_calls = Counter[tuple[_Target, int]]()  # by checksum
         self._unrepeated_after_errors = Counter[tuple[_Target, int]]()
-        self._changes: dict[str, tuple[_Target, int | None]] = {}  # in order, with this attempt's checksums
-        self._read_keys: set[tuple[str, str]] = set()
-        self._failed_calls: set[tuple[_Target, int]] = set()
+        self._changes: dict[str, tuple[_Target, int]] = {}  # this attempt's latest, in order, with checksums
+        self._has_forgotten_changes = False
+        self._read_keys: set[int] = set()  # hashes
+        self._failed_calls: set[int] = set()  # likewise
         self._withheld: dict[tuple[_Target, int], list[str]] = {}  # the ids, by target and checksum
         self._withheld_count = 0
         self._resent: set[str] = set()
@@ -76,17 +81,16 @@ class Retry:
     @property
     def has_changed(self) -> bool:
         """Whether this attempt or an earlier one may have changed a key."""
-        return bool(self._changes)
+        return bool(self._changes or self._earlier or self._has_forgotten_changes)
 
     def add_earlier(self, call_id: str, change: Change, revision: int) -> None:
         """Add a change that an earlier attempt has committed."""
         if call_id in self._earlier:  # the list is read again after an outage
             return
-        target = _Target.of(change)
         self._earlier.add(call_id)
-        self._unrepeated.setdefault(target, {})[call_id] = change
+        self._earlier_keys.add((change.name, change.key))
+        self._unrepeated.setdefault(_Target.of(change), {})[call_id] = change
         self._count_unrepeated(change, 1)
-        self._changes[call_id] = target, None
         self._last_change = max(self._last_change, revision)
 
     def _count_unrepeated(self, change: Change, step: int) -> None:
@@ -107,18 +111,21 @@ class Retry:
 
     def on_read(self, name: str, key: str) -> None:
         """Note that the program has seen the current state or the events of a key."""
-        if len(self._read_keys) < MAX_COUNTED_CALLS:
-            self._read_keys.add((name, key))
+        if len(self._read_keys) < MAX_REMEMBERED_CALLS or (name, key) in self._earlier_keys:
+            self._read_keys.add(hash((name, key)))
 
     def on_call(self, request: Request) -> tuple[Origin, Change]:
         """Note a call. Return its origin with the conditions for running it, and the form that lists it."""
         target = _Target.of(request)
         checksum = call_checksum(request.method, request.arguments)
         # Until its response says otherwise, it counts as a change: the program may not wait for that.
-        if self._changes.pop(request.id, None) or len(self._changes) < MAX_COUNTED_CALLS:
-            self._changes[request.id] = target, checksum
+        self._changes.pop(request.id, None)
+        self._changes[request.id] = target, checksum
+        if len(self._changes) > MAX_REMEMBERED_CALLS:
+            del self._changes[next(iter(self._changes))]
+            self._has_forgotten_changes = True
         # A read during its wait has not decided its arguments.
-        is_informed = (request.name, request.key) in self._read_keys and request.id not in self._resent
+        is_informed = hash((request.name, request.key)) in self._read_keys and request.id not in self._resent
         self._resent.discard(request.id)
         unrepeated = self._unrepeated.get(target, {})
         if (listed := unrepeated.pop(request.id, None)) is not None:
@@ -130,7 +137,8 @@ class Retry:
             must_be_known=keeps_error or (has_rival and listed is None),
             keeps_error=keeps_error,
         )
-        return origin, Change(*target, request.arguments, checksum, (target, checksum) in self._failed_calls)
+        follows_error = hash((target, checksum)) in self._failed_calls
+        return origin, Change(*target, request.arguments, checksum, follows_error)
 
     def on_response(self, request: Request, response: Response) -> Reply:
         """Note the response to a call, and return the reply for the program."""
@@ -153,13 +161,14 @@ class Retry:
 
     def on_error(self, request: Request) -> None:
         """Note that the program has seen a call fail, or has stopped waiting for it."""
-        if len(self._failed_calls) < MAX_COUNTED_CALLS:
-            self._failed_calls.add((_Target.of(request), call_checksum(request.method, request.arguments)))
+        if len(self._failed_calls) < MAX_REMEMBERED_CALLS:
+            checksum = call_checksum(request.method, request.arguments)
+            self._failed_calls.add(hash((_Target.of(request), checksum)))
 
     def _withhold(self, request: Request) -> Reply:
         target = _Target.of(request)
         checksum = call_checksum(request.method, request.arguments)
-        if self._withheld_count < MAX_COUNTED_CALLS:
+        if self._withheld_count < MAX_REMEMBERED_CALLS:
             self._withheld_count += 1
             self._withheld.setdefault((target, checksum), []).append(request.id)
         # It may be empty by now, and the call then runs when it is sent again.
@@ -179,22 +188,22 @@ class Retry:
             target, _ = next(iter(self._withheld))
             self.dead_end = f"it has called {target} with other arguments than before"
 
-    def undone_by(
-        self, checksums: Iterable[int], listed: Mapping[str, Change] | None
-    ) -> Iterator[tuple[str, str]]:
-        """Yield the calls that those of a fatal handler may have undone: the id, and why.
+    def has_change_among(self, checksums: Container[int]) -> bool:
+        """Return whether one of these calls may have changed a key."""
+        return any(checksum in checksums for _, checksum in self._changes.values())
 
-        `listed` has the committed changes, by id. If it is None, any call may have changed any key.
-        """
+    def undone_by(self, checksums: Iterable[int], listed: Mapping[str, Change]) -> Iterator[tuple[str, str]]:
+        """Yield the listed changes that the calls of a fatal handler may have undone: the id, and why."""
         unmatched = Counter[int | None](checksums)
+        older = ((each, (_Target.of(listed[each]), None)) for each in listed if each not in self._changes)
         changed_again: dict[tuple[str, str] | None, _Target] = {}  # None stands for any key
-        for call_id, (target, checksum) in reversed(self._changes.items()):
-            is_indirect = listed is None or (call_id in listed and listed[call_id].is_indirect)
+        for call_id, (target, checksum) in chain(reversed(self._changes.items()), older):
+            is_indirect = call_id in listed and listed[call_id].is_indirect
             key = None if is_indirect else (target.name, target.key)
             if unmatched[checksum] > 0:
                 unmatched[checksum] -= 1
                 changed_again[key] = target
-            elif listed is None or call_id in listed:
+            elif call_id in listed:
                 rival = next(iter(changed_again), None) if is_indirect else key
                 if (undoing := changed_again.get(rival) or changed_again.get(None)) is not None:
                     yield call_id, f"{undoing} may have undone {target.method} while the error was handled"

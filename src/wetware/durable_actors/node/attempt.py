@@ -24,7 +24,7 @@ from wetware.kv.core.transaction import Space
 from wetware.spawn.calls.host_objects import exported
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping, Sequence
+    from collections.abc import AsyncIterator, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.durable_actors.caller import Caller
@@ -149,22 +149,17 @@ class Attempt:
             return
         self._has_reported = True
         self.retry.on_failure(failed_calls[:MAX_HANDLER_CALLS], has_given_up=has_given_up)
-        # The suspicion stands, unless the store shows that these calls have changed other keys, or none.
-        _, self._undone = self._first_undone(handlers, None)
-        if self._undone:
-            with suppress(WetwareError):
-                listed = {call_id: change async for call_id, change, _ in self._listed_changes()}
-                call_id, self._undone = self._first_undone(handlers, listed)
-                if call_id:
-                    await self._flag_as_undone(self._record(listed[call_id].name, call_id))
-
-    def _first_undone(
-        self, handlers: list[list[int]], listed: Mapping[str, Change] | None
-    ) -> tuple[str, str]:
-        found = (
-            self.retry.undone_by(each[:MAX_HANDLER_CALLS], listed) for each in handlers[:MAX_HANDLED_ERRORS]
-        )
-        return next(chain.from_iterable(found), ("", ""))
+        handlers = [each[:MAX_HANDLER_CALLS] for each in handlers[:MAX_HANDLED_ERRORS]]
+        if not self.retry.has_change_among({*chain.from_iterable(handlers)}):
+            return
+        # The suspicion stands, unless the store shows that no earlier change is affected.
+        self._undone = "a call may have undone another while the error was handled"
+        with suppress(WetwareError):
+            listed = {call_id: change async for call_id, change, _ in self._listed_changes()}
+            undone = chain.from_iterable(self.retry.undone_by(each, listed) for each in handlers)
+            call_id, self._undone = next(undone, ("", ""))
+            if call_id:
+                await self._flag_as_undone(self._record(listed[call_id].name, call_id))
 
     async def _flag_as_undone(self, record: str) -> None:
         """Stop an operator's retry too, and that of the work behind a turn."""

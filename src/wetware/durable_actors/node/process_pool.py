@@ -97,10 +97,12 @@ class ProcessPool:
             )
 
     async def _run_in(self, process: TurnProcess, turn: Turn) -> Outcome:
+        process.calls.set_turn(turn)
         try:
             outcome = await process.run(turn, self._turn_timeout)
             return process.calls.with_awaited(outcome)
         finally:
+            process.calls.set_turn(None)
             self._release(process)
 
     async def _take(self, *, is_awaited: bool) -> TurnProcess:

@@ -96,17 +96,16 @@ class TurnCalls:
         self.rights = rights
         self._turn: Turn | None = None
         self._keys: CallKeys | None = None
-        self._attempt: Attempt | None = None  # of the latest turn, if that has made a call
+        self._attempt: Attempt | None = None  # once the turn has made a call
 
     def set_turn(self, turn: Turn | None) -> None:
         """Start or end a turn."""
         self._turn = turn
         self._keys = None
-        if turn is not None:
-            self._attempt = None
+        self._attempt = None
 
     def with_awaited(self, outcome: Outcome) -> Outcome:
-        """Add to the latest turn's outcome what its calls have done."""
+        """Add to the running turn's outcome what its calls have done."""
         return outcome if self._attempt is None else outcome._replace(awaited=self._attempt.awaited)
 
     def capabilities(self) -> dict[str, Server]:
@@ -190,7 +189,6 @@ class TurnProcess:
         was_used = self._has_run
         self._has_run = True
         self.is_usable = False  # unless it answers, it may still be running this turn
-        self.calls.set_turn(turn)
         try:
             async with asyncio.timeout(timeout):
                 results = await self._launched.turns.run(
@@ -212,8 +210,6 @@ class TurnProcess:
             return failure(f"{problem}: move long work into a job, or raise turn_timeout", "TimeoutError")
         except WetwareError as error:
             return await self._outcome_of_loss(request.method, error, was_used=was_used)
-        finally:
-            self.calls.set_turn(None)
         self.is_usable = not results.is_spent
         return outcome
 
