@@ -258,6 +258,15 @@ async def test_successful_job_leaves_no_receipt(cluster, monkeypatch):
     assert (len(left), await held_records(cluster)) == (3, [])
 
 
+async def test_successful_job_leaves_no_receipt_even_if_it_has_more_than_it_remembers(cluster, monkeypatch):
+    monkeypatch.setattr(Hosts, "_sweep_regularly", lambda _: asyncio.sleep(0))
+    monkeypatch.setattr("wetware.durable_actors.node.attempt.MAX_SPENT_RECEIPTS", 4)
+    halls = await cluster.client.actors.register(Hall)
+    source = "for who in ['ada', 'nobody'] * 5:\n    await hall.book(who)"
+    assert (await run_job(cluster, halls, "a", source))[1].ok
+    await until(lambda: held_records(cluster), lambda left: not left)
+
+
 @pytest.mark.parametrize("call", ["hall.allow()", "halls['agent'].ask(item, 'allow')"])
 async def test_retry_gets_no_stale_refusal(cluster, call):
     halls = await cluster.client.actors.register(Hall)

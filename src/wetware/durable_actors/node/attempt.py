@@ -19,6 +19,7 @@ from wetware.durable_actors.caller import Outage, new_call_id
 from wetware.durable_actors.core.records import Change, ClassKeys, Receipt, account_prefix, joined, split
 from wetware.durable_actors.core.retry import Retry
 from wetware.durable_actors.core.turn import MAX_SPENT_RECEIPTS, Awaited, Link, Reply, Status, Writes
+from wetware.durable_actors.node.sweeper import sweep_held_receipts
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Space
 from wetware.spawn.calls.host_objects import exported
@@ -70,9 +71,13 @@ class Attempt:
             tuple(self._receipts), self.retry.has_changed, self.dead_end, self._outdated, bool(self._undone)
         )
 
-    def release(self) -> None:
+    async def release(self) -> None:
         """See `ActorAttempt`."""
         self._caller.release(tuple(self._receipts))
+        if len(self._receipts) >= MAX_SPENT_RECEIPTS:  # the others must not wait for the next sweep
+            with suppress(WetwareError):
+                for name in self._lists:
+                    await sweep_held_receipts(self._records, ClassKeys(self._records.account, name))
 
     def _record(self, name: str, call_id: str) -> str:
         return (self._lists.get(name) or next(iter(self._lists.values()))) + call_id

@@ -21,6 +21,7 @@ from wetware.base.guest_protocol.snippet_request import JOB_VARIABLE
 from wetware.base.steps import in_steps
 from wetware.base.system.cpus import usable_cpus
 from wetware.base.system.private_paths import scratch_folder
+from wetware.base.uninterrupted import shield
 from wetware.base.values.plain_steps import decoding
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
@@ -375,7 +376,7 @@ class JobRunner(TaskRunner[Job]):
         await self._batches.wait_for_batch(unwritten, backlog=self.schedule.has_ready_tasks)
         is_stored = await self._store_result(place, version, task, packed, runs)
         if is_stored and result.ok and attempt.actors is not None:
-            attempt.actors.release()
+            await shield(attempt.actors.release())  # the removal of the job's record may cancel this task
 
     async def _load_run_inputs(
         self, place: RecordKey, task: Job, use: QueueConfig
