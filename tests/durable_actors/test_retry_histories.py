@@ -31,6 +31,7 @@ from wetware.durable_actors.core.turn import (
     Link,
     Origin,
     Outcome,
+    Outgoing,
     Reply,
     Request,
     Response,
@@ -297,6 +298,40 @@ async def test_call_that_has_changed_another_key_counts_as_a_change_of_any(chang
 
 
 @in_virtual_time
+async def test_call_that_is_refused_after_it_has_changed_another_key_still_counts():
+    async def book(call, _argument):
+        await call("seats", "pay")
+        stage.world.store.full = True
+        return CHANGE
+
+    stage = Stage(book=book, release=pay)
+    call = stage.attempt()
+    with pytest.raises(WetwareError, match="the store is full"):
+        await call("shop", "book")
+    stage.world.store.full = False
+    await call("seats", "release")
+    await report_undo(call)
+    assert "release may have undone book" in call.attempt.dead_end
+
+
+@in_virtual_time
+async def test_undo_that_is_refused_after_it_has_changed_another_key_still_counts():
+    async def cancel(call, _argument):
+        await call("seats", "release")
+        stage.world.store.full = True
+        return CHANGE
+
+    stage = Stage(cancel=cancel, release=pay)
+    call = stage.attempt()
+    await call("seats", "pay")
+    with pytest.raises(WetwareError, match="the store is full"):
+        await call("shop", "cancel")
+    stage.world.store.full = False
+    await report_undo(call, "cancel")
+    assert "cancel may have undone pay" in call.attempt.dead_end
+
+
+@in_virtual_time
 async def test_error_of_a_turn_that_has_undone_its_work_stays_and_ends_only_a_caller_that_it_fails():
     async def book(call, _argument):
         await call("seats", "pay")
@@ -442,6 +477,15 @@ async def test_refusal_during_an_upgrade_stays_because_an_unlisted_change_may_ha
     for is_upgraded in False, False, True:
         stage.world.is_upgraded = is_upgraded
         assert (await stage.attempt()("a", "allow")).result == b"false"
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+@pytest.mark.parametrize("key", ["Jean Paul", "Jean\xa0Paul"])
+def test_message_to_a_key_that_an_old_node_would_refuse_needs_the_upgrade(key, is_upgraded):
+    request = Request(KEYS.name, "a", "greet", b"", digest_of())
+    outcome = CHANGE._replace(messages=[Outgoing(KEYS.name, key, "hear", b"")])
+    reply = within_limits(request, Seen(KEYS, request, {}, 1, is_upgraded=is_upgraded), outcome).reply
+    assert ("0.6.0 on all nodes" in reply.message) == (not is_upgraded and "\xa0" in key)
 
 
 # --- the size of a commit

@@ -460,6 +460,8 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
     )  # beside receipt, head and trim
     if count > max_effects or len(outcome.state) > MAX_STATE_BYTES:
         return failure(f"a call can have {MAX_STATE_BYTES} bytes of state, and {max_effects} effects")
+    if not (seen.is_upgraded or all(each.key.isprintable() for each in outcome.messages)):
+        return failure("cannot send a message: a key that is not printable text needs 0.6.0 on all nodes")
     to_itself = any((each.name, each.key) == (request.name, request.key) for each in outcome.messages)
     if outcome.is_deleted and (outcome.events or to_itself):
         return failure(

@@ -421,7 +421,9 @@ class ClassHost:
                     return None
         except LimitError as error:
             # Without a receipt, nothing stops an earlier attempt, or that of the calling turn's other run.
-            if call.request.is_repeated or call.request.origin.depth:
+            # And retried work must not take a call for refused if its awaited calls have made changes.
+            origin = call.request.origin
+            if call.request.is_repeated or origin.depth or (origin.links and outcome.awaited.has_changed):
                 return Response(Status.EXPIRED, reason=str(error))
             raise
         result = TurnResult.COMMITTED if outcome.changes_key else TurnResult.UNCHANGED
