@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import contextvars
 import dataclasses
 import functools
 import logging.handlers
@@ -55,6 +56,33 @@ class Order:
         await asyncio.sleep(0)
         await keyed.actor("other").note()
 
+    async def _stream(self, delay):
+        await asyncio.sleep(delay)
+        try:
+            yield 1
+        finally:
+            await asyncio.sleep(0.01)
+            self.steps.append("closed")
+
+    async def drop_stream(self, pauses):
+        async for _ in self._stream(0):
+            break
+        for _ in range(pauses):
+            await asyncio.sleep(0)
+
+    async def leave_through_thread(self):
+        loop, is_ending = asyncio.get_running_loop(), threading.Event()
+
+        def submit():
+            is_ending.wait()
+            asyncio.run_coroutine_threadsafe(self._stall(), loop)
+
+        threading.Thread(target=submit).start()
+        loop.call_soon(is_ending.set, context=contextvars.Context())
+
+    async def _stall(self):
+        await asyncio.Event().wait()
+
     def _block(self):
         threading.Event().wait()
 
@@ -72,6 +100,7 @@ class Order:
             "task": lambda: asyncio.create_task(self._confirm()),
             "library's function": lambda: asyncio.ensure_future(asyncio.sleep(3600)),
             "gather": lambda: asyncio.gather(asyncio.Event().wait(), return_exceptions=True),
+            "item": lambda: asyncio.ensure_future(anext(self._stream(3600))),
             "timer": lambda: loop.call_later(3600, self.note),
             "built-in timer": lambda: loop.call_at(loop.time() + 3600, self.steps.append, 1),
             "partial": lambda: loop.call_later(3600, functools.partial(keyed.emit, 1)),
@@ -174,6 +203,7 @@ async def orders(node):
         ("task", r"left the task Order\._confirm", False),
         pytest.param("library's function", r"left a task from line \d+ of Order\.leave", False, marks=SLOW),
         pytest.param("gather", "left a task from line", False, marks=SLOW),
+        pytest.param("item", "left a task from line", False, marks=SLOW),
         ("timer", r"left a timer for Order\.note", False),
         pytest.param("built-in timer", r"left a timer for list\.append", False, marks=SLOW),
         pytest.param("partial", "left a timer for emit", False, marks=SLOW),
@@ -214,6 +244,19 @@ async def test_finished_work_and_that_of_libraries_do_not_count(orders, capfd):
     assert (await orders["a"].read())[0] == [*steps, *steps, "noted"]
     assert await orders["a"].process() == process
     assert "warning" not in capfd.readouterr().err
+
+
+@SLOW
+async def test_cleanup_of_a_dropped_generator_is_part_of_the_call(orders):
+    for pauses in range(4):
+        await orders["a"].drop_stream(pauses)
+    assert (await orders["a"].read())[0] == ["closed"] * 4
+
+
+@SLOW
+async def test_task_that_an_ending_thread_starts_fails_the_call(orders):
+    with pytest.raises(ValueError, match=r"has left (the task Order\._stall|a thread)"):
+        await orders["a"].leave_through_thread()
 
 
 async def test_callback_of_an_earlier_turn_cannot_act_on_the_next_key(orders, capfd):

@@ -116,6 +116,8 @@ class Leftovers:
         left = await self._cancel_all(turn)
         if has_other_threads():
             left += await self._threads_left()
+            await asyncio.sleep(0)  # a thread that has just ended may have submitted a task
+            left += await self._cancel_all(turn)
         if self._callbacks_of(turn):  # from `call_soon`, or to finalise a generator
             await asyncio.sleep(0)
             left += self._cancel("callback", filter(self._is_own, self._callbacks_of(turn)))
@@ -131,16 +133,22 @@ class Leftovers:
                 left += self._cancel("timer", filter(self._is_own, _of_turn(timers, turn)))
             if not (tasks := asyncio.all_tasks() - self._earlier_tasks):
                 return left
+            if finalisers := [each for each in tasks if self._is_finaliser(each)]:
+                await asyncio.wait(finalisers)  # cancelling one would cut its generator's `finally` short
+                continue
             for task in tasks:
-                name = "" if task.cancelling() else getattr(task.get_coro(), "__qualname__", "")
+                name = "" if task.cancelling() else getattr(task.get_coro(), "__qualname__", "without a name")
                 if name and self._awaits_own_code(task.get_coro()):
                     left.append(f"the task {name}")
                 elif name and task in self._started:
                     left.append(f"a task from {self._started[task]}")
-                elif name:  # the finaliser of a generator has none
+                elif name:
                     warn(f"a library's task {name} has outlasted {turn.method}, and is cancelled")
                 task.cancel()
             await asyncio.wait(tasks)
+
+    def _is_finaliser(self, task: asyncio.Task[object]) -> bool:
+        return type(task.get_coro()).__name__ == "async_generator_athrow" and task not in self._started
 
     @staticmethod
     def _callbacks_of(turn: Effects) -> list[asyncio.Handle]:
