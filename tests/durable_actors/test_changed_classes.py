@@ -138,7 +138,11 @@ def test_named_tuple_keeps_its_fields(release, later, expected):
 
 @pytest.mark.parametrize(
     ("fields", "text"),
-    [("count: int; cents: int = 0", r"Row\.price.*cents"), ("count: int; price: int; note: str", "'note'")],
+    [
+        ("count: int; cents: int = 0", r"Row\.price.*cents"),
+        ("price: int; amount: int = 0", r"Row\.count.*amount"),
+        ("count: int; price: int; note: str", "'note'"),
+    ],
 )
 def test_named_tuple_that_would_lose_or_lack_a_value_is_refused(release, fields, text):
     content = release(ROW).save("Row(2, 500)")
@@ -204,14 +208,45 @@ def test_dataclass_migrates_in_a_setstate_that_it_has_gained(release, options):
     assert new.open(new.save("Line(7)")).value.cents == 7
 
 
-def test_dataclass_with_slots_still_gets_the_form_that_python_gives_it(release):
-    current = release("""
-        @dataclass(slots=True)
+@pytest.mark.parametrize(
+    ("options", "cents"),
+    [
+        ("slots=True", 'state[1]["cents"]'),
+        ("slots=True, frozen=True", "[*state][0]"),
+        ("slots=True", 'state["cents"] if "cents" in state else 0'),
+        ("slots=True, frozen=True", 'state.get("cents", 0) if isinstance(state, dict) else 0'),
+        ("slots=True", '{"cents": 0, **state}["cents"]'),
+    ],
+)
+def test_dataclass_with_slots_gets_the_form_that_its_setstate_reads(release, options, cents):
+    current = release(f"""
+        @dataclass({options})
         class Line:
-            cents: int
-            def __setstate__(self, state): self.cents = state[1]["cents"]
+            cents: int = 0
+            def __setstate__(self, state): object.__setattr__(self, "cents", {cents})
     """)
     assert current.open(current.save("Line(7)")).value.cents == 7
+
+
+def test_class_of_attrs_migrates_in_a_setstate_that_it_has_gained(release):
+    new = release(f"    import attrs\n    @attrs.define{MIGRATED_LINE}")
+    assert new.open(old_state("dataclass")).value.cents == 500
+    assert new.open(new.save("Line(7)")).value.cents == 7
+
+
+def test_saving_runs_no_hook_on_the_live_objects(release):
+    current = release("""
+        class Leaf: pass
+        @dataclass(slots=True)
+        class Tree:
+            leaf: Leaf
+            def __setstate__(self, state):
+                self.leaf = state[1]["leaf"]
+                self.leaf.is_loaded = True
+        tree = Tree(Leaf())
+    """)
+    current.save("tree")
+    assert vars(current.module.tree.leaf) == {}
 
 
 VERSIONED_CART = """
@@ -243,14 +278,27 @@ def test_attribute_that_setstate_has_renamed_must_be_stored(release):
     assert (new.open(new.format.dump(cart)).total, new.must_write) == (5, False)
 
 
-def test_state_of_0_5_0_is_not_taken_for_the_tuple_of_getstate(release):
-    new = release("""
+@pytest.mark.parametrize("attributes", ["self.value", "self.value = self.added"])
+def test_state_of_0_5_0_is_not_taken_for_the_tuple_of_getstate(release, attributes):
+    new = release(f"""
         class Cart:
-            def __init__(self): self.value = 0
+            def __init__(self): {attributes} = 0
             def __getstate__(self): return (self.value,)
             def __setstate__(self, state): (self.value,) = state
     """)
     assert new.open(old_state("plain")).value == 5
+    assert new.open(new.save("6")).value == 6
+
+
+def test_actor_whose_getstate_gives_a_tuple_migrates_its_plain_attributes(release):
+    new = release("""
+        class Cart:
+            def __init__(self): self.value = 0
+            def __getstate__(self): return 2, self.value
+            def __setstate__(self, state):
+                self.value = 100 * state["value"] if isinstance(state, dict) else state[1]
+    """)
+    assert new.open(old_state("plain")).value == 500
     assert new.open(new.save("6")).value == 6
 
 

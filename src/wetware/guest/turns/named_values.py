@@ -12,7 +12,8 @@ from __future__ import annotations
 import copyreg
 import dataclasses
 import enum
-from collections import deque
+from collections import UserDict, deque
+from contextlib import suppress
 from functools import cache, partial
 from types import FunctionType, MemberDescriptorType
 from typing import TYPE_CHECKING, Final, NoReturn, cast
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from pydantic.fields import FieldInfo
 
 __all__ = ["ADAPTED", "CONTAINERS", "PROTOCOL", "flags_of", "is_plain_dataclass", "member_named"]
-__all__ += ["own_hook", "reduced_dataclass", "reducers_for", "row_maker", "set_fields"]
+__all__ += ["own_hook", "reads_names", "reduced_dataclass", "reducers_for", "row_maker", "set_fields"]
 
 PROTOCOL: Final = 5
 CONTAINERS: Final = (list, tuple, dict, set, frozenset, deque, bytearray)
@@ -41,6 +42,28 @@ def own_hook(kind: type, name: str) -> FunctionType | None:
     hook = getattr(kind, name, None)
     is_own = isinstance(hook, FunctionType) and hook.__module__ not in ("collections", "dataclasses")
     return hook if is_own else None
+
+
+class _NameWasRead(BaseException):
+    """Ends a trial of `__setstate__`, whatever that catches."""
+
+
+class _TrialState(UserDict[object, object], dict[object, object]):  # type: ignore[misc]  # for `isinstance`
+    def __getitem__(self, key: object) -> NoReturn:
+        raise _NameWasRead if isinstance(key, str) else KeyError(key)
+
+
+def reads_names(spare: object, names: Iterable[str]) -> bool:
+    """Return whether an object's `__setstate__` looks up a dictionary's items, and does not unpack it.
+
+    Unpacking would take the names for the values, and raise nothing. The trial gives it no value to change.
+    """
+    try:
+        with suppress(Exception):
+            getattr(spare, "__setstate__")(_TrialState(dict.fromkeys(names)))  # noqa: B009 - `object` lacks it
+    except _NameWasRead:
+        return True
+    return False
 
 
 def is_plain_dataclass(kind: type) -> bool:
@@ -124,12 +147,12 @@ def row_maker(kind: type[object], stored: tuple[str, ...]) -> object:
     fields: tuple[str, ...] = getattr(kind, "_fields", stored)
     if fields == stored and issubclass(kind, tuple):
         return partial(kind.__new__, kind)
-    for earlier, name in zip(stored, fields, strict=False):
-        if earlier not in fields and name not in stored:  # a default would replace a renamed field's value
-            raise LookupError(
-                f"it has {kind.__name__}.{earlier}, in whose place the registered code has {name}: keep "
-                "that field beside the new one"
-            )
+    lost, gained = set(stored) - set(fields), set(fields) - set(stored)
+    if lost and gained:  # a default would replace a renamed field's value
+        raise LookupError(
+            f"it has {kind.__name__}.{min(lost)}, in whose place the registered code has {min(gained)}: keep "
+            "that field beside the new one"
+        )
     ADAPTED.add(kind)
     return lambda *values: kind(
         **{name: each for name, each in zip(stored, values, strict=True) if name in fields}
@@ -146,7 +169,7 @@ def reduced_dataclass(record: object) -> object:
 
 @cache
 def _field_names(kind: type) -> list[str]:
-    return [each.name for each in dataclasses.fields(kind)]
+    return [each.name for each in getattr(kind, "__attrs_attrs__", None) or dataclasses.fields(kind)]
 
 
 def _reduced_record(record: object) -> object:
@@ -155,13 +178,14 @@ def _reduced_record(record: object) -> object:
         return reduced
     if type(reduced[2]) is dict:
         return *reduced, set_fields
-    kind = type(record)
-    if (restore := own_hook(kind, "__setstate__")) and not own_hook(kind, "__getstate__"):
-        try:  # for slots, Python passes a tuple or a list
-            restore(kind.__new__(kind), reduced[2])
-        except Exception:  # noqa: BLE001 - it expects the dictionary that it gets from earlier states
-            return reduced_dataclass(record)
-    return reduced
+    kind: type = type(record)
+    return reduced_dataclass(record) if _takes_dictionary(kind) else reduced
+
+
+@cache
+def _takes_dictionary(kind: type[object]) -> bool:
+    """Return whether a record with slots expects its fields by name, and not Python's tuple or list."""
+    return not own_hook(kind, "__getstate__") and reads_names(kind.__new__(kind), _field_names(kind))
 
 
 def set_fields(record: object, saved: dict[str, object]) -> None:

@@ -39,6 +39,7 @@ from wetware.guest.turns.named_values import (
     is_plain_dataclass,
     member_named,
     own_hook,
+    reads_names,
     reduced_dataclass,
     reducers_for,
     row_maker,
@@ -116,7 +117,7 @@ class StateFormat:
         ADAPTED.clear()
         try:
             state = _Reader(self, actor, content).load()
-            _set_state(actor, state, is_from_getstate=content[:1] == _FORMAT_2)
+            _set_state(actor, state)
         except Exception as error:  # noqa: BLE001 - a class's own code runs, and may raise anything
             raise RefusedEffectError(f"cannot load the stored state: {_reason(error)}") from None
         return bool(ADAPTED) or (not _hooks_of(type(actor)) and len(vars(actor)) > len(state))
@@ -155,7 +156,7 @@ class StateFormat:
             raise self._refusal(actor, error) from None
         try:
             if _hooks_of(type(actor)):
-                _set_state(type(actor)(), state, is_from_getstate=True)
+                _set_state(type(actor)(), state)
         except Exception as error:  # noqa: BLE001 - as above
             raise RefusedEffectError(
                 f"cannot save the state ({_reason(error)}): make `__setstate__` accept the current state too"
@@ -223,11 +224,11 @@ def _parts_of(state: object) -> dict[str, object]:
     return state if isinstance(state, dict) else {"__getstate__()": state}
 
 
-def _set_state(actor: object, state: object, *, is_from_getstate: bool) -> None:
+def _set_state(actor: object, state: object) -> None:
     has_hook = "__setstate__" in _hooks_of(type(actor))
-    if has_hook and not is_from_getstate and not isinstance(_state_of(actor), dict):
-        # If 0.5.0 has saved this very class, without `__getstate__`, the hook would misread the attributes.
-        has_hook = not vars(actor).keys() <= _parts_of(state).keys()
+    if has_hook and isinstance(state, dict) and not isinstance(_state_of(actor), dict):
+        # These attributes were saved without `__getstate__`, as 0.5.0 saved those of any class.
+        has_hook = reads_names(type(actor)(), state)
     if has_hook:
         getattr(actor, "__setstate__")(state)  # noqa: B009 - `object` lacks it
     elif isinstance(state, dict):
