@@ -80,7 +80,6 @@ class Ledger:
         self.last_event = Counter()
         self.observed = set()
         self.lost = set()  # the awaited calls whose outcome is unknown
-        self.withheld = set()  # the operations whose awaited calls were withheld
         self.committed_at = {}  # the revision, by operation
         self.last_change = Counter()  # likewise, by the claim's run
         self._keyspace = keyspace
@@ -155,9 +154,7 @@ class Ledger:
         if outcome.reply.raised:
             sent.failures += 1
             sent.listed_errors += outcome.reply.result == LISTED_FIELDS
-            has_diverged = bool(outcome.awaited.dead_end)
-            self.require(not has_diverged or name in self.withheld, 4, f"{name} was parked without a cause")
-            sent.has_failed = has_diverged or sent.listed_errors >= FAILING_ATTEMPTS
+            sent.has_failed = sent.listed_errors >= FAILING_ATTEMPTS
             self.counts["failed message"] += sent.has_failed
         else:
             self.counts["message that has outlasted an outage"] += sent.failures > FAILING_ATTEMPTS

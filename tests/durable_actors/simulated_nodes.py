@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from simulated_ledger import LISTED_FIELDS, Intent, intended
 from simulated_store import SimulatedStore
 
-from wetware.base.guest_protocol.attempts import WITHHELD
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core.records import ClassKeys, digest_of
 from wetware.durable_actors.core.turn import (
@@ -223,9 +222,7 @@ class Methods:
         else:
             world.ledger.lost.discard(intended(name))
             world.ledger.counts[f"awaited call: {reply.raised or 'ok'}"] += 1
-            if reply.raised == WITHHELD:
-                world.ledger.withheld.add(turn.request.arguments.decode())
-            elif not reply.raised:
+            if not reply.raised:
                 world.ledger.on_result(request, reply.result)
 
 

@@ -194,22 +194,23 @@ async def test_call_that_never_arrived_is_withheld_if_the_program_has_made_up_fo
     assert ((await call("a", "pay")).raised, stage.changes) == (WITHHELD, ["pay()"])
 
 
-@pytest.mark.parametrize("repeats", [False, True])
 @in_virtual_time
-async def test_message_that_fails_during_a_withheld_call_is_parked_unless_it_has_repeated_the_rival(repeats):
-    times = map(str, itertools.count())
+async def test_message_that_meets_an_outage_during_a_withheld_call_is_retried():
+    attempts = itertools.count()
 
     async def settle(call, _argument):
-        if (await call("a", "pay", next(times))).raised == WITHHELD and repeats:
-            await call("a", "pay", "0")
-        return failure("too slow", "TimeoutError")  # its program reports nothing
+        attempt = next(attempts)
+        if attempt > 0:
+            await call("a", "pay", "new")  # it waits for its sibling
+        if 0 < attempt < 8:
+            return failure("the sibling's dependency is down", "TimeoutError")
+        await call("a", "pay", "old")
+        return failure("down", "TimeoutError") if attempt == 0 else await call("a", "pay", "new")
 
     stage = Stage(settle=settle)
     stage.send("order", "settle")
     await asyncio.sleep(600)
-    message = stage.message()
-    assert (message.has_failed, "with other arguments" in message.error) == (not repeats, not repeats)
-    assert stage.changes == ["pay(0)"]
+    assert stage.changes == ["pay(old)", "pay(new)"]
 
 
 # --- undone work

@@ -184,13 +184,9 @@ class Retry:
         """Note that the program has failed; see `ATTEMPT_GRANT`."""
         if (target := next(filter(None, map(self._dead_end_calls.get, failed_calls)), None)) is not None:
             self.dead_end = f"{target} cannot be repeated"
-        elif has_given_up:
-            self.dead_end = self.divergence(has_given_up=True)
-
-    def divergence(self, *, has_given_up: bool = False) -> str:
-        """Describe a withheld call that the program has given up, or that still cannot run; empty if none."""
-        stuck = (target for target, _ in self._withheld if has_given_up or self._unrepeated.get(target))
-        return next((f"it has called {target} with other arguments than before" for target in stuck), "")
+        elif has_given_up and self._withheld:
+            target, _ = next(iter(self._withheld))
+            self.dead_end = f"it has called {target} with other arguments than before"
 
     def has_change_among(self, checksums: Container[int]) -> bool:
         """Return whether one of these calls may have changed a key."""

@@ -66,11 +66,9 @@ class Attempt:
 
     @property
     def awaited(self) -> Awaited:
-        """What the calls of a turn have done so far."""
-        # A program that never goes idle gives up no call, and a message has no maximum of attempts.
-        dead_end = self.dead_end or self.retry.divergence()
+        """What the calls have done so far."""
         return Awaited(
-            tuple(self._receipts), self.retry.has_changed, dead_end, self._outdated, bool(self._undone)
+            tuple(self._receipts), self.retry.has_changed, self.dead_end, self._outdated, bool(self._undone)
         )
 
     async def release(self) -> None:
