@@ -183,9 +183,9 @@ def _reduced_record(record: object) -> object:
 
 
 @cache
-def _takes_dictionary(kind: type[object]) -> bool:
+def _takes_dictionary(kind: type) -> bool:
     """Return whether a record with slots expects its fields by name, and not Python's tuple or list."""
-    return not own_hook(kind, "__getstate__") and reads_names(kind.__new__(kind), _field_names(kind))
+    return not own_hook(kind, "__getstate__") and reads_names(_CREATE(kind), _field_names(kind))
 
 
 def set_fields(record: object, saved: dict[str, object]) -> None:
