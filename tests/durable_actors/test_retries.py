@@ -286,7 +286,9 @@ async def test_retry_with_other_arguments_fails_and_names_both_calls(cluster):
         assert (result.ok, result.begun, await halls[name].read()) == (False, 2, ["ada"]), (name, result)
         error = result.attempts[-1].error
         assert error.startswith("not retried, because it has called Hall["), error
+        assert "`fresh_attempts`" in error
         assert result.stderr.rpartition("LocalError")[2].count("'ada', 1") == 2, result.stderr
+        assert "('agent'" not in result.stderr, "the key is not an argument"
         assert "wetware/" not in result.stderr
 
 

@@ -188,7 +188,10 @@ def _message_problems(report: ClassReport) -> Iterator[tuple[str, str]]:
     if failed := report["failed"]:
         yield (
             f"{pluralize(failed, 'message', 'messages')} to {name} failed",
-            f"ww actor messages --failed {name} and ww actor logs {name}, then ww actor retry {name}",
+            (
+                f"ww actor messages --failed {name} and ww actor logs {name}, then ww actor retry {name} "
+                "(with --fresh if the calls that they await should run again)"
+            ),
         )
     if report["overdue"] > MAX_MESSAGE_DELAY_SECONDS:
         yield (

@@ -15,7 +15,7 @@ MAX_DESCRIBED_BYTES: Final = 1000
 """A guest has made them, so only small ones are decoded."""
 
 
-def describe_arguments(encoded: bytes) -> str:
+def describe_arguments(encoded: bytes, *, has_key: bool = False) -> str:
     """Return arguments as in a call's source; if they are large, or were cut, the start of their JSON."""
     if len(encoded) <= MAX_DESCRIBED_BYTES:
         with suppress(WetwareError, ValueError, RecursionError):
@@ -23,8 +23,7 @@ def describe_arguments(encoded: bytes) -> str:
             take_shape(decoded)
             match decoded:
                 case [list(args), dict(named)]:
-                    text = ", ".join(
-                        [*map(repr, args), *(f"{name}={each!r}" for name, each in named.items())]
-                    )
+                    pairs = (f"{name}={each!r}" for name, each in named.items())
+                    text = ", ".join([*map(repr, args[has_key:]), *pairs])
                     return text.encode(errors="backslashreplace").decode()
     return encoded[:MAX_DESCRIBED_BYTES].decode(errors="replace") + "..."

@@ -173,11 +173,14 @@ class Retry:
             self._withheld.setdefault((target, checksum), []).append(request.id)
         # It may be empty by now, and the call then runs when it is sent again.
         committed = next((each.arguments for each in self._unrepeated.get(target, {}).values()), b"")
+        new, old = (
+            f"{target}({describe_arguments(each, has_key=request.has_key):.300})"
+            for each in (request.arguments, committed)
+        )
         return Reply(
             raised=WITHHELD,
-            message=f"this retry calls {target}({describe_arguments(request.arguments):.300}), but has not "
-            f"repeated {target}({describe_arguments(committed):.300}), which an earlier attempt has "
-            "committed: pass the same arguments in each attempt, or first read the key",
+            message=f"this retry calls {new}, but has not repeated {old}, which an earlier attempt has "
+            "committed: pass the same arguments in each attempt",
         )
 
     def on_failure(self, failed_calls: Iterable[int], *, has_given_up: bool) -> None:

@@ -586,7 +586,7 @@ def _after_failure(
     if reply.is_listed_error:  # `raised` is only its built-in base
         error = failure_cause(reply.traceback, max_length=_MAX_STORED_ERROR_LENGTH) or error
     if dead_end := outcome.awaited.dead_end:
-        error = f"not retried, because {dead_end}; {error}"
+        error = f"not retried, because {dead_end} (--fresh makes its calls again); {error}"
     # Any other error may be an outage, after which the message must still run before its successors.
     # 0.5.0 cannot read their number, and counts all attempts.
     listed_errors = (message.listed_errors if is_upgraded else message.attempts) + reply.is_listed_error

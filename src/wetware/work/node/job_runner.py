@@ -355,7 +355,8 @@ class JobRunner(TaskRunner[Job]):
             if delay is None and requested_delay(result.reason, result.stderr_bytes) is not None:
                 error = f"not retried, because max_attempts is {use.tries}; {error}"
             if attempt.actors is not None and attempt.actors.dead_end and not use.fresh_attempts:
-                delay, error = None, f"not retried, because {attempt.actors.dead_end}; {error}"
+                remedy = "if each attempt should make its calls again, use `fresh_attempts`"
+                delay, error = None, f"not retried, because {attempt.actors.dead_end} ({remedy}); {error}"
         runs = end_attempt(runs, error, time.time())
         if delay is not None or attempt.answering is not None:
             await attempt.store_output({str(place): version})
