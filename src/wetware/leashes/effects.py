@@ -42,7 +42,10 @@ EFFECTS: Final = {
     "accounts:Accounts": "whoami list purge secretsNeeding monitor workRefusal versionRefusal",
     "accounts:Monitor": "overview list work clock killSandbox",
     "actors:ActorHost": "call",
-    "actors:Actors": "call events create purge names keys messages settle report>names,keys,messages",
+    "actors:Actors": (
+        "call events create purge names keys messages settle restart>settle release "
+        "report>names,keys,messages"
+    ),
     "actors:Turns": "run",
     "backup:Backups": "snapshot restore retain",
     "backup:Restore": "write addBlob commit",
