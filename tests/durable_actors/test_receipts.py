@@ -200,6 +200,6 @@ async def test_closed_client_leaves_its_receipts_to_the_sweeper(cluster, monkeyp
     await client.close()
     spent = rooms._connection._spent
     spent._flush()
-    await asyncio.gather(*spent._tasks)
+    assert [task.done() for task in spent._tasks] == [True], "the event loop may have no further turn"
     assert len(await stored(cluster.nodes[0], "receipt")) == 1
     assert [each for each in caplog.records if each.levelname == "ERROR"] == []

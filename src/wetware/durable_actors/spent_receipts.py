@@ -54,7 +54,9 @@ class SpentReceipts:
             self._timer.cancel()
         for batch in batched(self._collected, MAX_SPENT_RECEIPTS, strict=False):
             # In a caller's context, the request would be traced as part of that caller's work.
-            task = asyncio.create_task(self._send(batch), name="spent receipts", context=Context())
+            # It starts eagerly, so that a closed client leaves no task to an event loop that is ending.
+            sending = self._send(batch)
+            task = asyncio.create_task(sending, name="spent receipts", context=Context(), eager_start=True)
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         self._collected = []

@@ -312,7 +312,7 @@ class QueueConfig(Record):
     @property
     def needs(self) -> Version | None:
         """See `Record`."""
-        return Version(0, 6) if self.fresh_attempts else None
+        return Version(0, 6) if self.fresh_attempts else super().needs
 
     @property
     def kind(self) -> str:
