@@ -9,12 +9,13 @@ import pytest
 from core_vats import INTERFACE, cap_of, content, text_of
 from handoff_vats import HandoffVat, join, leftovers
 
+from wetware.capnp.client import Client
 from wetware.capnp.rpc import delegations, membrane
 from wetware.capnp.rpc.core import handoff, provisions
 from wetware.capnp.rpc.core.capability import capability_at
 from wetware.capnp.rpc.core.encode import Encoder
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED, TRANSFERABLE
-from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError
+from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, ProtocolError
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.standard.rpc_capnp import Message
 
@@ -243,6 +244,74 @@ def test_capability_that_returns_to_its_host_during_a_handoff_arrives_as_itself(
     first, second = world["a"].inbox
     assert text_of(first.params) == "first"
     assert not second.params.caps[0].is_promise
+
+
+@pytest.mark.parametrize("stalled", [[], ["ca"]], ids=["after its handoff", "during it"])
+def test_capability_that_is_passed_back_equals_the_original_and_follows_earlier_calls(stalled):
+    world = World()
+    target = world.root("b", "a")
+    passed = world.give("b", "c", target, stalled=stalled)
+    say(passed, "first")
+    returned = world.give("c", "b", passed, stalled=["ca"])
+    assert Client(target) == Client(returned)
+    assert len({Client(returned), Client(target)}) == 1
+    say(returned, "second")
+    world.settle()
+    assert world.heard() == ["first", "second"]
+    assert (world.path(returned), world.path(passed)) == (["ba"], ["ca"])
+    del target, passed, returned
+    assert not world.leftovers()
+
+
+def test_capabilities_that_are_passed_back_through_a_membrane_equal_only_each_other():
+    world, leash = World(), Membrane()
+    target = world.root("b", "a")
+    passed = world.give("b", "c", target)
+    first, second = (Client(leash.wrap_hook(world.give("c", "b", passed, stalled=["ca"]))) for _ in "12")
+    assert len({first, second}) == 1
+    assert first != Client(target)
+    world.settle()
+    assert len({Client(leash.wrap_hook(target)), first}) == 1
+
+
+@pytest.mark.parametrize("route", ["call", "results"])
+@pytest.mark.parametrize("is_frozen", [False, True])
+def test_guest_gets_back_the_import_that_it_has_passed_on_unless_that_takes_too_long(route, is_frozen):
+    world = World("abcg", old="g")
+    world.connection("b", "g").handoff = None  # as towards any guest
+    target = world.root("b", "a")
+    held = world.give("b", "g", target)
+    returned = world.give("c", "b", world.give("b", "c", target), stalled=["ca"])
+    guest, node = (world.connection(*ends).bootstrap() for ends in ("bg", "gb"))
+    answer = guest.send(INTERFACE, 0, content(returned)) if route == "call" else say(node, "which?")
+    world.settle("ca")
+    if route == "results":
+        world["b"].inbox.pop().finish(content(returned), None)
+    world.settle("ca")
+    assert not world["g"].inbox
+    assert not answer.done
+    for timer in list(world["b"].timers) if is_frozen else ():
+        timer.fire()
+    world.settle(*["ca"] * is_frozen)
+    arrived = cap_of(world["g"].inbox.pop().params if route == "call" else answer.content, 0)
+    assert arrived.is_promise if is_frozen else arrived is held
+    world.settle()
+    assert arrived.resolved() is held
+
+
+@pytest.mark.guarantee("equal-handles")
+def test_peer_can_pass_back_only_what_it_holds_and_gets_none_of_its_calls():
+    world = World()
+    target = world.root("b", "a")
+    exports, imports = world.connection("c", "b").exports, world.connection("b", "c").imports
+    vine = world.connection("c", "b").handoff.kept_vines[(_held := world.give("b", "c", target)).resolved()]
+    forged = exports.add_vine(world["c"].object("forged"))
+    forged.resolution = vine.describe()
+    say(imports.receive((THIRD_PARTY_HOSTED, forged.id, tuple(vine.entry.id.to_bytes(4)))), "hello")
+    world.settle()
+    assert (world.heard("a"), world.heard("c")) == (["hello"], [])
+    with pytest.raises(ProtocolError, match="export 99 does not exist"):
+        imports.receive((THIRD_PARTY_HOSTED, forged.id, tuple((99).to_bytes(4))))
 
 
 def test_capability_of_a_lost_host_is_still_recognised():

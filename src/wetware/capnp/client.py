@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, cast
 
 from wetware.capnp import hooks
 from wetware.capnp.errors import refusal
-from wetware.capnp.identity import identity_of, known_identity
+from wetware.capnp.identity import destination_of, identity_of, known_identity
 from wetware.capnp.rpc.stream import null_client_error, send_streaming_call
 from wetware.errors import LocalError
 
@@ -48,8 +48,8 @@ class Client:
         mine, theirs = _known_identity(self), _known_identity(other)
         if mine is not None and theirs is not None:
             return mine is theirs
-        end = resolved(self._hook)
-        if end is not resolved(other._hook):
+        end = self._hook and destination_of(self._hook)
+        if end is not (other._hook and destination_of(other._hook)):
             return False
         if self._hook is not other._hook and getattr(end, "is_promise", False):
             # Otherwise a later hash of only one of them could part them when the promise resolves.

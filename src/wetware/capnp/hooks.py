@@ -134,6 +134,10 @@ class Hook:
         """Return the most direct hook for the object: the target of a resolved promise, or else this hook."""
         raise NotImplementedError
 
+    def original(self) -> Hook | None:
+        """Return the capability that this promise is about to become, if a peer has just passed that back."""
+        return None
+
 
 class Method(Protocol):
     """The description of a method in generated code. It is used for traces and errors, not for dispatch."""

@@ -18,22 +18,31 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Hook
 
-__all__ = ["identity_of", "known_identity", "pass_on_identity"]
+__all__ = ["destination_of", "identity_of", "known_identity", "pass_on_identity"]
 
 _identities: Final[weakref.WeakKeyDictionary[Hook, object]] = weakref.WeakKeyDictionary()
 _heirs: Final[weakref.WeakKeyDictionary[Hook, Hook]] = weakref.WeakKeyDictionary()
 """Nothing else may hold the wrapper that a membrane makes for a promise's target, and so its identity."""
 
 
+def destination_of(hook: Hook) -> Hook:
+    """Return the hook that stands for the object in comparisons."""
+    end = hook.resolved()
+    if (original := end.original()) is None:
+        return end
+    _heirs[end] = original
+    return original.resolved()
+
+
 def known_identity(hook: Hook) -> object | None:
     """Return the identity of a hook, or None if no client has needed one so far."""
     pass_on_identity(hook)
-    return _own_identity(hook) or _own_identity(hook.resolved())
+    return _own_identity(hook) or _own_identity(destination_of(hook))
 
 
 def identity_of(hook: Hook) -> object:
     """Return the identity of a hook, and create it if there is none."""
-    return known_identity(hook) or _assign(hook.resolved(), object())
+    return known_identity(hook) or _assign(destination_of(hook), object())
 
 
 def pass_on_identity(hook: Hook | None) -> None:

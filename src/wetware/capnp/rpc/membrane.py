@@ -440,6 +440,10 @@ class _WrappedCapability(Cap):
         end = inner.resolved()
         return self if end is inner else self.membrane.wrap_or_unwrap(end, inward=self.inward)
 
+    def original(self) -> Cap | None:
+        inner = self.inner.original()
+        return inner and self.membrane.wrap_or_unwrap(inner, inward=self.inward)
+
     def unwrapped(self) -> Cap:
         return self.inner.resolved().unwrapped() if self.membrane.TRANSPARENT else self
 

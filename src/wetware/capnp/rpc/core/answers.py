@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, BrokenCap, Path, failed_answer
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, BrokenCap, Cap, Path, failed_answer
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, RpcMessage, size_of
 from wetware.capnp.rpc.core.questions import Question
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
 
     from wetware.capnp import hooks
     from wetware.capnp.hooks import Content
-    from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.connection import Connection
 
 __all__ = ["AnswerEntry", "Answers"]
@@ -145,6 +144,10 @@ class AnswerEntry:
         """Send the `Return` of a call that has settled."""
         connection = self._connection
         answers = connection.answers
+        content = None if self.answer is None else self.answer.content
+        if content is not None and content.caps and (returned := _returned_promise_in(content)):
+            returned.watch(lambda entry: entry.on_done(answer), self)  # it resolves within seconds
+            return
         if answer.__class__ is LocalCall:
             answer.origin = None
         answers.running -= 1
@@ -481,6 +484,13 @@ class Answers:
         ):
             return "the call would exceed the limit on imported capabilities; release some"
         return None
+
+
+def _returned_promise_in(content: Content) -> Cap | None:
+    for hook in reversed(content.caps):  # they resolve in order, so the last one needs no further wait
+        if hook is not None and isinstance(cap := hook.resolved(), Cap) and cap.original() is not None:
+            return cap
+    return None
 
 
 def _broken_cap_for_missing_answer() -> Cap:

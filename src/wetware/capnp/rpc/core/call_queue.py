@@ -10,7 +10,7 @@ from collections import OrderedDict
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import Cap
-from wetware.capnp.rpc.core.promise import PromiseCap, QueuedAnswer
+from wetware.capnp.rpc.core.promise import QueuedAnswer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -135,10 +135,10 @@ class WaitingCall(QueuedAnswer):
         self.hints = 0
         self.size = 0
         self._has_only_gates = False
-        self.handoffs: list[PromiseCap] = []
+        self.handoffs: list[Cap] = []
         self.last_tick = 0
 
-    def await_handoffs(self, handoffs: list[PromiseCap]) -> None:
+    def await_handoffs(self, handoffs: list[Cap]) -> None:
         """Wait for these handoffs, which are all that now hold calls of the capabilities in the params."""
         caps = (
             [] if self.params is None else [hook.resolved() for hook in self.params.caps if hook is not None]

@@ -83,6 +83,9 @@ class Cap(hooks.Hook):
         """Return the capability that this promise has resolved to, or else `self`."""
         return self
 
+    def original(self) -> Cap | None:
+        return None
+
     def unwrapped(self) -> Cap:
         """Return the capability behind this one if this one is a transparent proxy, or else `self`."""
         return self

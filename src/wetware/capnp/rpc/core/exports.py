@@ -133,6 +133,8 @@ class Exports:
                     return self._describe_as_promise(cap)
                 else:
                     return cap.describe()
+            if (handoff := self._connection.handoff) is not None and (passed := handoff.pass_back(cap)):
+                return passed
             promise = cap.is_promise or isinstance(cap, BrokenCap)
         key = id(cap)
         entry = self._by_cap.get(key)
@@ -183,7 +185,7 @@ class Exports:
         if earlier is not None:
             earlier.cancel()  # or sending the capability repeatedly would fill its queue
 
-    def add_vine(self, vine: Vine) -> Export:
+    def add_vine(self, vine: Cap) -> Export:
         """Export the fallback capability (vine) of a handoff, with a reference count of one."""
         number = self._ids.allocate()
         entry = self.entries[number] = Export(number, vine)

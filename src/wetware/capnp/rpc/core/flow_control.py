@@ -18,7 +18,7 @@ Invariants:
    connection, whose limits bound it. Waiting calls that nothing awaits are bounded here.
 6. Small calls on a lightly used connection are not counted, and never come here (`Questions.send_call`).
 7. A capability that returns to its host during a handoff would arrive as a new promise, which equals no other
-   handle. So its call waits for that handoff, but only briefly: other callers share the queue.
+   handle. So would a `ReturnedPromise`. Their calls wait, but only briefly: other callers share the queue.
 
 Tests: `tests/capnp/test_core_flow_control.py`, with a seeded model.
 """
@@ -28,7 +28,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, WaitingCall
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, answered_probe, failed_answer
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, Cap, answered_probe, failed_answer
 from wetware.capnp.rpc.core.payload import DeferredContent
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.connection import Connection
-    from wetware.capnp.rpc.core.promise import PromiseCap
     from wetware.capnp.rpc.core.remote import RemotePromise
 
 __all__ = ["SMALL_CALL_BYTES", "FlowControl"]
@@ -117,17 +116,19 @@ class FlowControl:
         self._drop_if_unused(queue)
         return answer
 
-    def pending_handoffs(self, content: Content) -> list[PromiseCap]:
-        """Return the promises that resolve when the handoffs of the peer's own capabilities have ended."""
-        found: list[PromiseCap] = []
+    def pending_handoffs(self, content: Content) -> list[Cap]:
+        """Return the promises that resolve when the handoffs of a call's capabilities have ended."""
+        found: list[Cap] = []
         handoff = self._connection.handoff
-        if handoff is not None:
-            for hook in content.caps:
-                cap = None if hook is None else hook.resolved()
-                if isinstance(cap, ImportCap) and cap.gates and cap.connection is self._connection:
-                    found.append(cap.gates[-1])
-                elif isinstance(cap, HandoffPromise) and cap.host == handoff.peer:
+        for hook in content.caps:
+            cap = None if hook is None else hook.resolved()
+            if isinstance(cap, ImportCap) and cap.gates and cap.connection is self._connection:
+                found.append(cap.gates[-1])
+            elif isinstance(cap, HandoffPromise):
+                if handoff is not None and cap.host == handoff.peer:
                     found.append(cap)
+            elif isinstance(cap, Cap) and cap.original() is not None:
+                found.append(cap)
         return found
 
     def probe(self, cap: ImportCap | RemotePromise) -> Answer:

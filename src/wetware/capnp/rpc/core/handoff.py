@@ -17,7 +17,8 @@ embargo by an id. A vat takes part only if it has a `network.Network`. The netwo
     Accept.provision             the token, and the giver's peer id
 
 As an extension, a host marks a transferable capability with bit 31, normally padding, in the data section of
-its `senderHosted` descriptor. An identifier without a host names only a route (rule 5).
+its `senderHosted` descriptor. An identifier without a host names only a route (rule 5), and one of four
+bytes names a vine of the vat that receives it (rule 8).
 
 Invariants:
 
@@ -36,6 +37,8 @@ Invariants:
 6. The recipient keeps the first vine. Otherwise a giver that only forwards would forget the route.
 7. A repetition waits for the gates of its giver's import. That cannot become a cycle, because an import that
    already has a route takes no further one from a vat that can have gates.
+8. A recipient passes a capability back to its giver by naming the vine. The giver then uses its own import,
+   behind an embargo for the recipient's earlier calls. So the handles are equal, and no call goes elsewhere.
 
 Only vats that take part in handoffs import this module. Tests: `tests/capnp/test_rpc_handoff.py`.
 """
@@ -49,13 +52,14 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
 from wetware.capnp.rpc.core.exports import Vine
+from wetware.capnp.rpc.core.flow_control import MAX_HANDOFF_WAIT_SECONDS
 from wetware.capnp.rpc.core.provisions import (
     MAX_OPEN_PROVISIONS,
     PROVISION_TIMEOUT_SECONDS,
     ProvisionKey,
     accept_refused_error,
 )
-from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap
+from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap, ReturnedPromise
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED
 from wetware.capnp.rpc.exceptions import ProtocolError
 from wetware.capnp.wire.message import MessageBuilder
@@ -77,6 +81,7 @@ ROUTE_BYTES: Final = 8
 """The part of a token that a repeated handoff shares with the first one: `_ROUTE_MARK` and a number."""
 _ROUTE_MARK: Final = b"ww\x05"
 """Distinguishes a route from the random tokens of older givers, which would wait for the vine's release."""
+_EXPORT_ID_BYTES: Final = 4
 _UNUSED_INTERFACE_ID: Final = 0
 """No schema has this id, so every object answers a call of it with `unimplemented`."""
 ACCEPT_TIMEOUT_SECONDS: Final = 10.0
@@ -111,7 +116,7 @@ class Handoff:
             handoff state of the other connection. A handoff may start when such a promise resolves.
         routes: the route of each capability that this vat has handed off to the peer.
         arrived: by route, what the peer's handoffs have given this vat, for as long as that is in use.
-        kept_vines: the vine of each of those imports.
+        kept_vines: the vine of each of those imports, and of the promises for them.
         on_drained: callbacks to run once when `has_outgoing_handoffs` becomes false.
     """
 
@@ -131,7 +136,7 @@ class Handoff:
         self.vines: dict[int, _OutgoingHandoff] = {}
         self.routes: weakref.WeakKeyDictionary[ImportCap, bytes] = weakref.WeakKeyDictionary()
         self.arrived: weakref.WeakValueDictionary[bytes, Cap] = weakref.WeakValueDictionary()
-        self.kept_vines: weakref.WeakKeyDictionary[ImportCap, ImportCap] = weakref.WeakKeyDictionary()
+        self.kept_vines: weakref.WeakKeyDictionary[Cap, ImportCap] = weakref.WeakKeyDictionary()
         self._route_numbers = itertools.count()
         self.on_drained: list[Callable[[], None]] = []
         connection.handoff = self
@@ -219,6 +224,22 @@ class Handoff:
         elif (key := self.provided.get(number)) is not None:
             self.provisions.disembargo(key, embargo)
 
+    def _take_back(self, proxy: ImportCap, number: int) -> Cap:
+        """Return this vat's export `number`, once the peer's earlier calls behind `proxy` have arrived."""
+        export = self.connection.exports.get(number)
+        original = export.cap if isinstance(export, Vine) else export  # using the vine would end its handoff
+        embargo = self.connection.embargoes.impose(proxy.address(), original)
+        promise = ReturnedPromise(self.connection.agenda, original)
+        # That releases only the messages that carry it. Its calls keep waiting at the embargo.
+        timer = self.network.call_later(MAX_HANDOFF_WAIT_SECONDS, partial(promise.resolve, embargo))
+
+        def on_lifted(_promise: Cap) -> None:
+            timer.cancel()
+            promise.resolve(embargo)
+
+        embargo.watch(on_lifted, promise)
+        return promise if embargo.is_promise else embargo
+
     # --- as host
 
     def is_transferable(self, cap: Cap) -> bool:
@@ -265,6 +286,8 @@ class Handoff:
         The result is either a promise for the handed-off capability, or the vine (the fallback proxy through
         the giver), or what an earlier handoff of the same capability has given.
         """
+        if len(contact) == _EXPORT_ID_BYTES:
+            return self._take_back(vine, int.from_bytes(contact))
         if len(contact) <= TOKEN_BYTES or not self.network.allows_giver(self.peer):
             return vine
         start = TOKEN_BYTES + 1
@@ -287,9 +310,19 @@ class Handoff:
         can_record = host != key.recipient and len(self.arrived) < self.connection.limits.imports
         if earlier is None and can_record and contact.startswith(_ROUTE_MARK):
             self.arrived[contact[:ROUTE_BYTES]] = acceptance.promise
+            self.kept_vines[acceptance.promise] = vine
         # Through the agenda: the promises that this message resolves must stop sending to the giver first.
         self.connection.agenda.post(acceptance.start, host)
         return earlier or acceptance.promise
+
+    def pass_back(self, cap: Cap) -> Descriptor | None:
+        """Return the descriptor for a capability that the peer has handed off to this vat, or else None."""
+        vine = self.kept_vines.get(cap)
+        if vine is None:
+            return None
+        proxy = self.connection.exports.add_vine(cap)
+        proxy.resolution = vine.describe()  # which entitles the peer to a `Disembargo`
+        return (THIRD_PARTY_HOSTED, proxy.id, tuple(vine.entry.id.to_bytes(_EXPORT_ID_BYTES)))
 
     def disconnect(self) -> None:
         """End the handoffs that depend on this connection."""
@@ -482,6 +515,7 @@ class _IncomingHandoff:
 
     def _resolve(self, cap: Cap, vine: ImportCap) -> None:
         """End a first handoff."""
+        self._giver.kept_vines.pop(self.promise, None)
         if self._giver.arrived.get(self._route) is self.promise:
             cap = self._record_route(cap, vine)
         self.promise.resolve(cap)

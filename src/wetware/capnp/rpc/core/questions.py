@@ -86,7 +86,7 @@ class Questions:
         has_handoffs = False
         if content.caps:
             size += len(content.caps) * CAPABILITY_BYTES
-            has_handoffs = connection.handoff is not None and bool(flow.pending_handoffs(content))
+            has_handoffs = bool(flow.pending_handoffs(content))
         needs_room = (
             size > SMALL_CALL_BYTES
             or has_handoffs

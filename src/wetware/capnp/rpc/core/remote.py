@@ -29,7 +29,15 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.questions import Question
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
-__all__ = ["Gate", "HandoffPromise", "ImportCap", "ImportPromise", "PipelinedCap", "RemotePromise"]
+__all__ = [
+    "Gate",
+    "HandoffPromise",
+    "ImportCap",
+    "ImportPromise",
+    "PipelinedCap",
+    "RemotePromise",
+    "ReturnedPromise",
+]
 
 
 class HandoffPromise(PromiseCap):
@@ -41,6 +49,22 @@ class HandoffPromise(PromiseCap):
         super().__init__(agenda)
         self.held = True
         self.host = host
+
+
+class ReturnedPromise(PromiseCap):
+    """A capability that its recipient has passed back, while that one's earlier calls may be on their way.
+
+    Another vat could not tell that it equals the original. So messages that carry it wait until it resolves.
+    """
+
+    __slots__ = ("_original",)
+
+    def __init__(self, agenda: CallbackQueue, original: Cap) -> None:
+        super().__init__(agenda)
+        self._original = original
+
+    def original(self) -> Cap:
+        return self._original.resolved()
 
 
 class Gate(PromiseCap):

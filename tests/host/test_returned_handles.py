@@ -1,0 +1,56 @@
+"""A handle that an actor on another node passes back equals the original, in a client and in an actor."""
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+
+from wetware import Proxy
+from wetware.testing.cluster import LocalCluster
+
+
+class Worker:
+    def __init__(self):
+        self.count = 0
+
+    def work(self):
+        self.count += 1
+        return self.count
+
+
+class Lender:
+    def __init__(self):
+        self.loans = {}
+
+    def add(self, worker):
+        self.loans[worker] = 0
+
+    async def lend(self):
+        worker = next(iter(self.loans))
+        await worker.work()
+        self.loans[worker] += 1
+        return worker
+
+    async def lend_to(self, borrower):
+        return await borrower(await self.lend())
+
+    def loans_of(self, worker):
+        return self.loans[worker]
+
+
+class Borrower:
+    async def borrow(self, lender, worker):
+        def is_worker(lent: Proxy):
+            return lent == worker
+
+        await lender.add(worker)
+        found = [await lender.lend() == worker, await lender.lend_to(is_worker)]
+        return [*found, await lender.loans_of(await lender.lend()), await (await lender.lend()).work()]
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_handle_that_is_passed_back_equals_the_original(tmp_path):
+    async with LocalCluster(tmp_path, ["anna", "bert", "cleo"]) as cluster:
+        client = cluster.client
+        for borrower in Borrower(), await client.actor(Borrower, node="cleo"):
+            worker, lender = await client.actor(Worker, node="anna"), await client.actor(Lender, node="bert")
+            assert await borrower.borrow(lender, worker) == [True, True, 3, 5]
