@@ -14,6 +14,7 @@ from wetware.capnp.rpc import delegations, membrane
 from wetware.capnp.rpc.core import handoff, provisions
 from wetware.capnp.rpc.core.capability import capability_at
 from wetware.capnp.rpc.core.encode import Encoder
+from wetware.capnp.rpc.core.remote import Gate
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED, TRANSFERABLE
 from wetware.capnp.rpc.exceptions import DisconnectedError, FailedError, ProtocolError
 from wetware.capnp.rpc.membrane import Membrane
@@ -295,6 +296,7 @@ def test_guest_gets_back_the_import_that_it_has_passed_on_unless_that_takes_too_
     world.settle(*["ca"] * is_frozen)
     arrived = cap_of(world["g"].inbox.pop().params if route == "call" else answer.content, 0)
     assert arrived.is_promise if is_frozen else arrived is held
+    assert Client(returned) == Client(target)
     world.settle()
     assert arrived.resolved() is held
 
@@ -307,11 +309,45 @@ def test_peer_can_pass_back_only_what_it_holds_and_gets_none_of_its_calls():
     vine = world.connection("c", "b").handoff.kept_vines[(_held := world.give("b", "c", target)).resolved()]
     forged = exports.add_vine(world["c"].object("forged"))
     forged.resolution = vine.describe()
-    say(imports.receive((THIRD_PARTY_HOSTED, forged.id, tuple(vine.entry.id.to_bytes(4)))), "hello")
+    say(imports.receive((THIRD_PARTY_HOSTED, forged.id, (vine.entry.id, 0, 0, 0, 0))), "hello")
     world.settle()
     assert (world.heard("a"), world.heard("c")) == (["hello"], [])
     with pytest.raises(ProtocolError, match="export 99 does not exist"):
-        imports.receive((THIRD_PARTY_HOSTED, forged.id, tuple((99).to_bytes(4))))
+        imports.receive((THIRD_PARTY_HOSTED, forged.id, (99, 0, 0, 0, 0)))
+    world.connection("b", "c").handoff.peer_accepts = False  # as for a tenant, who could stall others' calls
+    assert not imports.receive((THIRD_PARTY_HOSTED, forged.id, (vine.entry.id, 0, 0, 0, 0))).is_promise
+
+
+def test_capability_that_is_passed_back_does_not_wait_for_later_handoffs():
+    world = World()
+    target = world.root("b", "a")
+    passed = world.give("b", "c", target).resolved()
+    gates = [Gate(world["c"].agenda) for _ in "12"]
+    passed.add_gate(gates[0])
+    say(world.give("c", "b", passed), "hello")
+    passed.add_gate(gates[1])
+    passed.open_gate(gates[0])
+    world.settle()
+    assert world.heard() == ["hello"]
+
+
+def test_capability_that_is_passed_back_is_proxied_if_only_its_giver_has_lost_the_host():
+    world = World()
+    target = world.root("b", "a")
+    passed = world.give("b", "c", target)
+    world.link("a", "b").cut()
+    assert world.path(world.give("c", "b", passed)) == ["bc", "ca"]
+    world.link("a", "c").cut()
+    assert Client(world.give("c", "b", passed)) == Client(target)
+
+
+def test_giver_that_takes_nothing_back_gets_the_same_proxy_each_time():
+    world = World()
+    passed = world.give("b", "c", world.root("b", "a"))
+    world.connection("b", "c").handoff.peer_accepts = False
+    first, second = (world.give("c", "b", passed) for _ in "12")
+    assert first is second
+    assert world.path(first) == ["bc", "ca"]
 
 
 def test_capability_of_a_lost_host_is_still_recognised():

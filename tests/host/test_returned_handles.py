@@ -2,9 +2,9 @@
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from tenant_cluster import tenant_cluster
 
 from wetware import Proxy
-from wetware.testing.cluster import LocalCluster
 
 
 class Worker:
@@ -48,9 +48,12 @@ class Borrower:
 
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-async def test_handle_that_is_passed_back_equals_the_original(tmp_path):
-    async with LocalCluster(tmp_path, ["anna", "bert", "cleo"]) as cluster:
-        client = cluster.client
-        for borrower in Borrower(), await client.actor(Borrower, node="cleo"):
-            worker, lender = await client.actor(Worker, node="anna"), await client.actor(Lender, node="bert")
+async def test_handle_that_is_passed_back_equals_the_original(tmp_path, monkeypatch):
+    for module in "handoff", "flow_control":
+        monkeypatch.setattr(f"wetware.capnp.rpc.core.{module}.MAX_HANDOFF_WAIT_SECONDS", 600)
+    async with tenant_cluster(tmp_path, 3, ada='grant = "all"') as cluster:
+        client = (await cluster.login("ada")).client
+        first, second, third = (str(key.peer) for key in cluster.node_keys)
+        for borrower in Borrower(), await client.actor(Borrower, node=third):
+            worker, lender = await client.actor(Worker, node=first), await client.actor(Lender, node=second)
             assert await borrower.borrow(lender, worker) == [True, True, 3, 5]

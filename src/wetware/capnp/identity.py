@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from wetware.capnp.hooks import Hook
 
-__all__ = ["destination_of", "identity_of", "known_identity", "pass_on_identity"]
+__all__ = ["destination_of", "identity_of", "known_identity", "pass_on_identity", "share_identity"]
 
 _identities: Final[weakref.WeakKeyDictionary[Hook, object]] = weakref.WeakKeyDictionary()
 _heirs: Final[weakref.WeakKeyDictionary[Hook, Hook]] = weakref.WeakKeyDictionary()
@@ -53,6 +53,11 @@ def pass_on_identity(hook: Hook | None) -> None:
     if end is not hook:
         _heirs[hook] = end
         _assign(end, identity)
+
+
+def share_identity(promise: Hook, target: Hook) -> None:
+    """Make a promise equal to the capability that it will resolve to, unless it breaks."""
+    _assign(promise, identity_of(target))
 
 
 def _own_identity(hook: Hook) -> object | None:

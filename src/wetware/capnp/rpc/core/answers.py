@@ -140,13 +140,13 @@ class AnswerEntry:
             connection.wire.return_without_results(self.id, TAKE_FROM_OTHER_QUESTION, question.id)
         return question
 
-    def on_done(self, answer: hooks.Answer) -> None:
+    def on_done(self, answer: hooks.Answer, may_wait: bool = True) -> None:
         """Send the `Return` of a call that has settled."""
         connection = self._connection
         answers = connection.answers
         content = None if self.answer is None else self.answer.content
-        if content is not None and content.caps and (returned := _returned_promise_in(content)):
-            returned.watch(lambda entry: entry.on_done(answer), self)  # it resolves within seconds
+        if content is not None and content.caps and may_wait and (returned := _returned_promise_in(content)):
+            returned.watch(lambda entry: entry.on_done(answer, may_wait=False), self)  # at most for seconds
             return
         if answer.__class__ is LocalCall:
             answer.origin = None
@@ -487,7 +487,7 @@ class Answers:
 
 
 def _returned_promise_in(content: Content) -> Cap | None:
-    for hook in reversed(content.caps):  # they resolve in order, so the last one needs no further wait
+    for hook in reversed(content.caps):  # they resolve in order, so waiting for the last one is enough
         if hook is not None and isinstance(cap := hook.resolved(), Cap) and cap.original() is not None:
             return cap
     return None

@@ -16,6 +16,7 @@ Source: rpc.capnp, `Disembargo`. Test: `tests/capnp/test_core_transcripts.py`.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import BrokenCap
@@ -93,15 +94,19 @@ class Embargoes:
         self._delayed_replies += 1
         self._reflect_disembargo((cap, descriptor, number))
 
-    def _reflect_disembargo(self, what: tuple[Cap, Descriptor, int], flushed: Cap | None = None) -> None:
-        """Reply once the earlier calls have left. Those that were waiting for `flushed` have."""
+    def _reflect_disembargo(
+        self, what: tuple[Cap, Descriptor, int], flushed: Cap | None = None, ungated: Cap | None = None
+    ) -> None:
+        """Reply once the earlier calls have left. Those at `flushed` and at the gates of `ungated` have."""
         connection = self._connection
         if connection.error is not None:
             return
         cap, (kind, where, path), number = what
         end = cap.resolved()
-        if isinstance(end, ImportCap) and end.gates is not None:
-            end = end.gates[-1]  # the reflected calls may be waiting there
+        if isinstance(end, ImportCap) and end.gates is not None and end is not ungated:
+            # The reflected calls may be waiting there. Later gates, which may never end, have none.
+            end.gates[-1].watch(partial(self._reflect_disembargo, ungated=end), what)
+            return
         if isinstance(end, PromiseCap):
             end.watch(self._reflect_disembargo, what)
             return
@@ -113,7 +118,7 @@ class Embargoes:
             and isinstance(end, ImportCap | RemotePromise)
             and third.flow.has_waiting_calls(end)
         ):
-            third.flow.postpone(end, lambda: self._reflect_disembargo(what, end))
+            third.flow.postpone(end, lambda: self._reflect_disembargo(what, end, end))
             return
         if (
             connection.handoff is not None

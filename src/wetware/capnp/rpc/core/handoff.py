@@ -17,7 +17,7 @@ embargo by an id. A vat takes part only if it has a `network.Network`. The netwo
     Accept.provision             the token, and the giver's peer id
 
 As an extension, a host marks a transferable capability with bit 31, normally padding, in the data section of
-its `senderHosted` descriptor. An identifier without a host names only a route (rule 5), and one of four
+its `senderHosted` descriptor. An identifier without a host names only a route (rule 5), and one of five
 bytes names a vine of the vat that receives it (rule 8).
 
 Invariants:
@@ -46,10 +46,12 @@ Only vats that take part in handoffs import this module. Tests: `tests/capnp/tes
 from __future__ import annotations
 
 import itertools
+import struct
 import weakref
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from wetware.capnp.identity import share_identity
 from wetware.capnp.rpc.core.capability import BrokenCap, capability_at, failed_answer
 from wetware.capnp.rpc.core.exports import Vine
 from wetware.capnp.rpc.core.flow_control import MAX_HANDOFF_WAIT_SECONDS
@@ -81,7 +83,8 @@ ROUTE_BYTES: Final = 8
 """The part of a token that a repeated handoff shares with the first one: `_ROUTE_MARK` and a number."""
 _ROUTE_MARK: Final = b"ww\x05"
 """Distinguishes a route from the random tokens of older givers, which would wait for the vine's release."""
-_EXPORT_ID_BYTES: Final = 4
+_PASSED_BACK: Final = struct.Struct("<I?")
+"""The id of the vine, and whether the recipient's own import is broken."""
 _UNUSED_INTERFACE_ID: Final = 0
 """No schema has this id, so every object answers a call of it with `unimplemented`."""
 ACCEPT_TIMEOUT_SECONDS: Final = 10.0
@@ -117,6 +120,7 @@ class Handoff:
         routes: the route of each capability that this vat has handed off to the peer.
         arrived: by route, what the peer's handoffs have given this vat, for as long as that is in use.
         kept_vines: the vine of each of those imports, and of the promises for them.
+        passed_back: the latest export of each of those, so that a giver of 0.5.0 imports it only once.
         on_drained: callbacks to run once when `has_outgoing_handoffs` becomes false.
     """
 
@@ -137,6 +141,7 @@ class Handoff:
         self.routes: weakref.WeakKeyDictionary[ImportCap, bytes] = weakref.WeakKeyDictionary()
         self.arrived: weakref.WeakValueDictionary[bytes, Cap] = weakref.WeakValueDictionary()
         self.kept_vines: weakref.WeakKeyDictionary[Cap, ImportCap] = weakref.WeakKeyDictionary()
+        self.passed_back: weakref.WeakKeyDictionary[Cap, int] = weakref.WeakKeyDictionary()
         self._route_numbers = itertools.count()
         self.on_drained: list[Callable[[], None]] = []
         connection.handoff = self
@@ -224,21 +229,27 @@ class Handoff:
         elif (key := self.provided.get(number)) is not None:
             self.provisions.disembargo(key, embargo)
 
-    def _take_back(self, proxy: ImportCap, number: int) -> Cap:
-        """Return this vat's export `number`, once the peer's earlier calls behind `proxy` have arrived."""
+    def _take_back(self, proxy: ImportCap, contact: bytes) -> Cap:
+        """Return a promise for an own export, which follows the peer's earlier calls behind `proxy`."""
+        number, is_proxy_broken = _PASSED_BACK.unpack(contact)
         export = self.connection.exports.get(number)
         original = export.cap if isinstance(export, Vine) else export  # using the vine would end its handoff
+        if not is_proxy_broken and isinstance(end := original.resolved(), ImportCap) and _is_broken(end):
+            return proxy  # only this vat has lost the host
         embargo = self.connection.embargoes.impose(proxy.address(), original)
+        if not embargo.is_promise:
+            return embargo
         promise = ReturnedPromise(self.connection.agenda, original)
-        # That releases only the messages that carry it. Its calls keep waiting at the embargo.
-        timer = self.network.call_later(MAX_HANDOFF_WAIT_SECONDS, partial(promise.resolve, embargo))
 
-        def on_lifted(_promise: Cap) -> None:
+        def release_messages(_promise: object = None) -> None:
             timer.cancel()
+            if embargo.is_promise:  # the time is over, but calls must keep waiting
+                share_identity(embargo, original)
             promise.resolve(embargo)
 
-        embargo.watch(on_lifted, promise)
-        return promise if embargo.is_promise else embargo
+        timer = self.network.call_later(MAX_HANDOFF_WAIT_SECONDS, release_messages)
+        embargo.watch(release_messages, promise)
+        return promise
 
     # --- as host
 
@@ -286,8 +297,8 @@ class Handoff:
         The result is either a promise for the handed-off capability, or the vine (the fallback proxy through
         the giver), or what an earlier handoff of the same capability has given.
         """
-        if len(contact) == _EXPORT_ID_BYTES:
-            return self._take_back(vine, int.from_bytes(contact))
+        if len(contact) == _PASSED_BACK.size and self.peer_accepts:  # no other peer has got a handoff
+            return self._take_back(vine, contact)
         if len(contact) <= TOKEN_BYTES or not self.network.allows_giver(self.peer):
             return vine
         start = TOKEN_BYTES + 1
@@ -320,9 +331,14 @@ class Handoff:
         vine = self.kept_vines.get(cap)
         if vine is None:
             return None
-        proxy = self.connection.exports.add_vine(cap)
-        proxy.resolution = vine.describe()  # which entitles the peer to a `Disembargo`
-        return (THIRD_PARTY_HOSTED, proxy.id, tuple(vine.entry.id.to_bytes(_EXPORT_ID_BYTES)))
+        proxy = self.connection.exports.entries.get(self.passed_back.get(cap, -1))
+        if proxy is not None and proxy.cap is cap and proxy.resolution == vine.describe():
+            proxy.count += 1
+        else:
+            proxy = self.connection.exports.add_vine(cap)
+            proxy.resolution = vine.describe()  # which entitles the peer to a `Disembargo`
+            self.passed_back[cap] = proxy.id
+        return (THIRD_PARTY_HOSTED, proxy.id, tuple(_PASSED_BACK.pack(vine.entry.id, _is_broken(cap))))
 
     def disconnect(self) -> None:
         """End the handoffs that depend on this connection."""
