@@ -6,7 +6,6 @@ from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.connection import promise
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.peer import Peer
-from wetware.capnp.rpc.core.room import ShortageState
 from wetware.capnp.rpc.core.trace import describe
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.wire.builder import StructBuilder
@@ -132,9 +131,9 @@ class SimLink:
         """Let a second pass for flow control; return whether calls were waiting."""
         flows = [peer.connection.flow for peer in self.peers.values() if peer.connection.flow.waiting]
         for flow in flows:
-            if flow.tick() and flow.room._for_calls.state is ShortageState.CHECKING:
+            if flow.tick():
                 # With only a few slots, calls that are forwarded in a circle can fill each connection on it.
-                flow.room._for_calls.state = ShortageState.STALLED
+                flow.room.max_calls += 1
         return bool(flows)
 
     def connection(self, name):

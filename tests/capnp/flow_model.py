@@ -4,28 +4,33 @@
 
 The vats are the product's own, on pipes with small limits. The model moves their bytes, and is their clock.
 The seed chooses the calls, their sizes, callbacks and streams, the pauses of readers, the cancellations, and
-whether a connection is cut or a receiver never reads. For every seed:
+whether a connection is cut, a receiver never reads, or one is slow: it ends a call only every so many
+seconds. For every seed:
 
-- each call ends, unless its receiver never reads, and it fails only by a cancellation or a cut;
+- each call ends, unless its receiver never reads, and it fails only by a cancellation or a cut, or after a
+  minute in which none of its receiver's calls has ended; never if that receiver is patient;
 - a caller's calls to one receiver arrive in order, and at most once;
+- no connection has more calls in progress than its room;
 - the calls that a vat holds for others, and its unsent bytes, stay within the limits.
 """
 
 import asyncio
 import random
-from collections import defaultdict
+from collections import defaultdict, deque
 
 from core_vats import INTERFACE, cap_of, content, text_of
 
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.rpc.core.limits import Limits
-from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError
+from wetware.capnp.rpc.core.room import STALL_SECONDS
+from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError, OverloadedError
 from wetware.capnp.rpc.membrane import Membrane
+from wetware.capnp.rpc.patient import PATIENT_METHODS
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.capnp.server_base import ServerBase
 
-PUT, POLL, CALL_BACK, STREAM, FIND = range(5)
+PUT, POLL, CALL_BACK, STREAM, FIND, WORK = range(6)
 LARGEST = 40_000
 SIZES = (0, 0, 0, 100, 3000, 12_000, LARGEST)
 LIMITS = Limits(
@@ -54,6 +59,7 @@ class Receiver(ServerBase):
         self.others = others
         self.arrived = defaultdict(list)
         self.polls = asyncio.Event()
+        self.working = deque()
 
     def record(self, params, caps=0):
         caller, number, size, _padding = text_of(params, caps).split(" ")
@@ -83,10 +89,21 @@ class Receiver(ServerBase):
     async def find(self, params, _call):
         return content(self.others[int(text_of(params))])
 
+    async def work(self, params, _call):
+        reply = self.record(params)
+        if self.working is not None:
+            self.working.append(asyncio.Event())
+            await self.working[-1].wait()
+        return reply
+
     METHODS = {  # noqa: RUF012 - never changed
         (INTERFACE, number): (method.__name__, method)
-        for number, method in enumerate((put, poll, call_back, stream, find))
+        for number, method in enumerate((put, poll, call_back, stream, find, work))
     }
+
+
+class PatientReceiver(Receiver):
+    METHODS = {**Receiver.METHODS, **PATIENT_METHODS}  # noqa: RUF012 - never changed
 
 
 class End:
@@ -120,7 +137,8 @@ class Model:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.ends = []
-        self.receivers = [Receiver() for _ in range(3)]
+        self.receivers = [self.random.choice((Receiver, Receiver, PatientReceiver))() for _ in range(3)]
+        self.refused = set()
         self.calls = []
         self.polls = 0
         self.is_cut = False
@@ -158,6 +176,41 @@ class Model:
             answer.listen(lambda _: None)
             self.calls.append((caller, index, answer))
 
+    async def serve_slowly(self):
+        """Fill the connections with calls that one receiver ends one by one, with a pause before each."""
+        chance = self.random
+        index, first = chance.randrange(3), len(self.calls)
+        receiver, padding = self.receivers[index], "x" * chance.choice((0, 12_000, LARGEST))
+        for _ in range(chance.choice((30, 70))):
+            caller = chance.choice("ab")
+            text = f"{caller} {len(self.calls)} 0 {padding}"
+            answer = self.targets[caller][index].send(INTERFACE, WORK, content(text=text))
+            answer.listen(lambda _: None)
+            self.calls.append((caller, index, answer))
+        await self.drain()
+        for _ in range(3):
+            pause = chance.choice((7, 31, STALL_SECONDS - 1, STALL_SECONDS + 5))
+            for second in range(1, pause + 1):
+                self.tick()
+                await self.drain(quiet_turns=2)
+                failed = {
+                    number
+                    for number, (_caller, _index, answer) in enumerate(self.calls[first:], first)
+                    if isinstance(answer.failure, OverloadedError)
+                }
+                if failed != self.refused:
+                    assert second >= STALL_SECONDS
+                    assert not isinstance(receiver, PatientReceiver)
+                    assert all("was not sent" in str(self.calls[each][2].failure) for each in failed)
+                    self.refused = failed
+            if receiver.working:
+                receiver.working.popleft().set()
+            await self.drain()
+        working, receiver.working = receiver.working, None
+        for each in working:
+            each.set()
+        await self.drain()
+
     def cancel(self):
         for _caller, _index, answer in self.random.sample(self.calls, min(len(self.calls), 5)):
             answer.cancel()
@@ -187,20 +240,22 @@ class Model:
             assert end.core.flow.waiting <= forwarded
             self.most_waiting = max(self.most_waiting, end.core.flow.waiting)
         for end in self.ends:
+            assert len(end.core.flow.sent) <= LIMITS.calls_out
+            assert end.core.flow.room.used_bytes <= LIMITS.call_bytes_out * 17 // 16  # with the reserve
             assert end.core.answers.bytes_in <= LIMITS.call_bytes_in
             assert end.pipe.waiting <= LIMITS.reply_bytes + LIMITS.send_bytes
             assert end.pipe.peer.held <= LIMITS.send_bytes + 60_000 + LARGEST
 
-    async def drain(self):
+    async def drain(self, quiet_turns=5):
         """Move all bytes. The clock stands still, so no call may depend on a timer."""
         for end in self.ends:
             end.is_reading = end is not self.deaf
         quiet = 0
-        while quiet < 5:
+        while quiet < quiet_turns:
             await self.turn()
             quiet = 0 if sum(end.move(60_000) for end in self.ends) else quiet + 1
 
-    async def run(self, steps):
+    async def run(self, steps, *, is_slow=False):
         chance = self.random
         if chance.random() < 0.4:
             await self.drain()
@@ -223,6 +278,9 @@ class Model:
         self.deaf = None
         await self.drain()
         self.check(deaf=None)
+        if is_slow and not self.is_cut:
+            await self.serve_slowly()
+            self.check(deaf=None)
         for end in self.ends:
             flow = end.core.flow
             assert not any((flow.waiting, flow.sent, flow._queues, end.core.questions.entries))
@@ -235,7 +293,9 @@ class Model:
         }
         for number, (_caller, index, answer) in enumerate(self.calls):
             assert answer.done or index == deaf, f"call {number} hangs"
-            if answer.failure is not None:
+            if number in self.refused:
+                assert (index, number) not in arrived
+            elif answer.failure is not None:
                 assert self.is_cut or isinstance(answer.failure, allowed), (
                     f"call {number}: {answer.failure!r}"
                 )

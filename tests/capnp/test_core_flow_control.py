@@ -19,7 +19,7 @@ from wetware.capnp.rpc.core.capability import PROBE_INTERFACE
 from wetware.capnp.rpc.core.flow_control import REPORT_SECONDS
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import DeferredContent
-from wetware.capnp.rpc.core.room import BYTES_STALL_SECONDS, CALLS_STALL_SECONDS
+from wetware.capnp.rpc.core.room import STALL_SECONDS
 from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError, OverloadedError
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.rpc.transport import Options
@@ -91,7 +91,7 @@ def test_receiver_that_never_reads_stalls_only_its_own_callers(padding):
     chain.deaf = chain.far[:1]
     texts = [f"{number} {'x' * padding}" for number in range(100)]
     stalled = [call(chain.targets[0], text) for text in texts]
-    chain.wait(10 * BYTES_STALL_SECONDS)
+    chain.wait(2 * STALL_SECONDS)
     assert chain.near.connection("node").answers.running < NODE.calls_out
     healthy = [call(chain.targets[1], text) for text in texts]
     assert chain.answer_all(1) == texts
@@ -114,11 +114,11 @@ def test_call_fails_only_once_the_maximum_has_begun_and_none_ends():
     answers = [call(chain.targets[0]) for _ in range(100)]
     inbox = chain.receivers[0].inbox
     for _ in range(3):
-        chain.wait(2 * CALLS_STALL_SECONDS - 1)
+        chain.wait(STALL_SECONDS - 1)
         inbox.popleft().finish(content(), None)
         chain.settle()
     assert not any(answer.failure for answer in answers)
-    chain.wait(2 * CALLS_STALL_SECONDS)
+    chain.wait(STALL_SECONDS)
     assert len(inbox) == GUEST.questions
     assert all(isinstance(answer.failure, OverloadedError) for answer in answers[3 + GUEST.questions :])
     assert "(maximum 7)" in str(answers[-1].failure)
@@ -128,7 +128,7 @@ def test_connection_that_is_full_of_unread_calls_for_many_receivers_refuses_none
     chain = Chain(8, near=NODE)
     chain.deaf = chain.far[:-1]
     answers = [call(target, "x" * 30_000) for target in chain.targets]
-    chain.wait(10 * BYTES_STALL_SECONDS)
+    chain.wait(2 * STALL_SECONDS)
     small = call(chain.targets[0].resolved(), "small")
     chain.deaf = []
     while sum(len(chain.answer_all(index)) for index in range(8)):
@@ -175,20 +175,89 @@ def test_calls_that_wait_for_a_promise_count_as_unread():
     assert not any(answer.done for answer in answers)
 
 
-def test_large_calls_that_wait_for_each_other_get_the_room_up_to_the_hard_limit():
-    chain = Chain(2, near=NODE)
-    _counted = [call(chain.targets[1]) for _ in range(4)]
-    answers = [call(chain.targets[0], "x" * 30_000) for _ in range(6)]
+@pytest.mark.parametrize(("padding", "fitting"), [(0, NODE.calls_out), (30_000, 3)])
+def test_receiver_never_gets_more_than_fits_although_the_hard_limits_would_allow_it(padding, fitting):
+    chain = Chain(1, near=NODE)
+    answers = [call(chain.targets[0], "x" * padding) for _ in range(fitting + 2)]
     chain.settle()
-    for _ in range(2 * (CALLS_STALL_SECONDS + BYTES_STALL_SECONDS) - 1):
-        call(chain.targets[1]).cancel()  # which frees no bytes, and so must not restart the timer
-        chain.wait(1)
-    assert len(chain.receivers[0].inbox) == 4  # the last one since the first stall
+    chain.wait(STALL_SECONDS - 1)
     assert not any(answer.done for answer in answers)
     chain.wait(1)
-    assert "none has ended for 30 s" in str(answers[-1].failure)
-    assert [type(answer.failure) for answer in answers] == [type(None)] * 4 + [OverloadedError] * 2
-    assert len(chain.receivers[0].inbox) == 4
+    assert [type(answer.failure) for answer in answers] == [type(None)] * fitting + [OverloadedError] * 2
+    assert "none has ended for 60 s" in str(answers[-1].failure)
+    assert len(chain.answer_all(0)) == fitting
+
+
+def test_small_call_that_the_running_calls_need_is_sent_once_the_large_ones_before_it_have_failed():
+    chain = Chain(2, near=NODE)
+    answers = [call(chain.targets[0], text) for text in ["x" * 30_000] * 5 + ["callback"]]
+    chain.settle()
+    for _ in range(STALL_SECONDS):  # another receiver's small calls free no bytes, and restart no timer
+        call(chain.targets[1])
+        chain.answer_all(1)
+        call(chain.targets[1]).cancel()
+        chain.wait(1)
+        chain.receivers[1].inbox.clear()
+    assert [answer.done for answer in answers] == [False] * 3 + [True] * 2 + [False]
+    assert chain.answer_all(0)[3:] == ["callback"]
+
+
+@pytest.mark.parametrize("is_counted", [False, True])
+def test_end_of_a_small_call_of_their_receiver_restarts_the_time_of_large_calls(is_counted):
+    chain = Chain(2, near=NODE)
+    _others = [call(chain.targets[1]) for _ in range(4 * is_counted)]
+    answers = [call(chain.targets[0], text) for text in ["small"] + ["x" * 30_000] * 4]
+    chain.settle()
+    chain.wait(STALL_SECONDS - 1)
+    chain.receivers[0].inbox.popleft().finish(content(), None)
+    chain.settle()
+    chain.wait(STALL_SECONDS - 1)
+    assert not answers[-1].done
+    chain.wait(1)
+    assert isinstance(answers[-1].failure, OverloadedError)
+
+
+def test_very_large_call_waits_while_calls_end_that_do_not_yet_make_room_for_it():
+    chain = Chain(2, near=NODE)
+    _running = [call(chain.targets[0], "x" * 20_000) for _ in range(4)]
+    chain.settle()
+    large = call(chain.targets[1], "x" * 90_000)
+    for _ in range(4):
+        chain.wait(STALL_SECONDS - 1)
+        chain.receivers[0].inbox.popleft().finish(content(), None)
+        chain.settle()
+    assert len(chain.answer_all(1)) == 1
+    assert large.done
+    assert large.failure is None
+
+
+def test_call_of_another_receiver_on_a_stalled_connection_gets_the_whole_time():
+    chain = Chain(2, near=NODE)
+    _stalled = [call(chain.targets[0], "x" * 30_000) for _ in range(4)]
+    chain.settle()
+    chain.wait(STALL_SECONDS - 1)
+    late = call(chain.targets[1], "x" * 30_000)
+    chain.wait(STALL_SECONDS - 1)
+    assert not late.done
+    chain.wait(1)
+    assert isinstance(late.failure, OverloadedError)
+
+
+@pytest.mark.parametrize("padding", [0, 30_000])
+@pytest.mark.parametrize("limits", [{"near": Limits(calls_out=64, call_bytes_out=100_000)}, {"far": NODE}])
+def test_calls_of_a_receiver_that_queues_them_wait_for_any_time(limits, padding):
+    chain = Chain(1, **limits, wrap=Membrane().wrap_hook)
+    receiver = chain.receivers[0]
+    receiver.start = lambda call: (
+        call.finish(content(), None) if call.interface_id == PROBE_INTERFACE else receiver.receive(call)
+    )
+    chain.far[0].connection("node").flow.uncounted_calls = 4  # as small a part as with the real limits
+    texts = [f"{number} {'x' * padding}" for number in range(70)]
+    answers = [call(chain.targets[0], text) for text in texts]
+    chain.wait(3 * STALL_SECONDS)
+    assert len(receiver.inbox) < len(texts)
+    assert not any(answer.done for answer in answers)
+    assert chain.answer_all(0) == texts
 
 
 def test_patient_calls_never_fail_and_leave_room_for_other_capabilities():
@@ -391,6 +460,13 @@ async def test_model_of_flow_control_ends_each_call_in_order_with_bounded_memory
     model = flow_model.Model(seed)
     await model.run(steps=200)
     assert model.calls
+
+
+@pytest.mark.seeds(range(1000), quick=4)
+async def test_model_of_flow_control_fails_calls_of_a_slow_receiver_only_after_a_minute(seed):
+    model = flow_model.Model(seed)
+    await model.run(steps=20, is_slow=True)
+    assert model.calls or model.is_cut
 
 
 @pytest.mark.slow

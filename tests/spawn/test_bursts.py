@@ -16,6 +16,8 @@ from wetware.testing.cluster import LocalCluster
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 LARGE = 3_000_000
+SHARE = 18
+"""The number of such calls that an actor with the default memory gets at once."""
 NIGHTLY = pytest.mark.nightly
 
 
@@ -141,10 +143,11 @@ async def test_actor_sends_more_in_one_burst_than_its_memory_could_hold_encoded(
         assert receiver.take_counts() == {"a": 20}
 
 
-async def test_large_calls_that_return_to_their_actor_do_not_end_it(node):
+async def test_large_calls_that_return_to_their_actor_do_not_end_it(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.01)
     content = bytes(LARGE)
     async with await node.actor(Peer) as first, await node.actor(Peer) as second:
-        calls = (first.pass_on(second, first, content) for _ in range(20))
+        calls = (first.pass_on(second, first, content) for _ in range(60))
         ends = await asyncio.gather(*calls, return_exceptions=True)
         assert all(end == LARGE or isinstance(end, LimitError | RuntimeError) for end in ends)
         assert await first.put("b", 0) == 0
@@ -232,7 +235,7 @@ async def test_unread_calls_never_count_but_4096_that_have_begun_do(node, monkey
         monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.01)
         await process.pause()
         calls = [asyncio.ensure_future(actor.poll()) for _ in range(4100)]
-        await until(lambda: flow.waiting and all(queue.seconds > 20 for queue in flow._queues.values()))
+        await until(lambda: flow.waiting and all(queue.seconds > 70 for queue in flow._queues.values()))
         assert not any(call.done() for call in calls)
         await process.resume()
         for call in calls[4096:]:
@@ -263,23 +266,19 @@ async def test_large_calls_that_never_end_are_refused_before_they_fill_the_memor
     monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
     async with await node.actor(Peer, **SMALL_MEMORY) as actor:
         calls = [asyncio.ensure_future(actor.poll("x" * LARGE)) for _ in range(16)]
-        for call in calls[12:]:
+        for call in calls[4:]:
             with pytest.raises(LimitError, match="this call was not sent"):
                 await call
         assert await actor.put("a", 0) == 0
-        assert not any(call.done() for call in calls[:12])
+        assert not any(call.done() for call in calls[:4])
         for call in calls:
             call.cancel()
 
 
-@pytest.mark.parametrize("options", [{}, {"stop_timeout": 60}])
-async def test_actor_with_default_memory_holds_as_many_waiting_large_calls_as_any_in_0_4_0(
-    node, monkeypatch, options
-):
-    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.001)
-    async with await node.actor(Barrier, **options) as actor:
-        content = "x" * 3_000_000
-        assert await asyncio.gather(*(actor.wait(43, content) for _ in range(43))) == [len(content)] * 43
+async def test_actor_holds_as_many_waiting_large_calls_as_its_share(node):
+    async with await node.actor(Barrier) as actor:
+        content = "x" * LARGE
+        assert await asyncio.gather(*(actor.wait(SHARE, content) for _ in range(SHARE))) == [LARGE] * SHARE
 
 
 async def test_actor_that_forwards_to_a_stalled_receiver_survives_a_burst(node, monkeypatch):
@@ -292,7 +291,24 @@ async def test_actor_that_forwards_to_a_stalled_receiver_survives_a_burst(node, 
             await calls[-1]
         barrier.is_full.set()
         ends = await asyncio.gather(*calls, return_exceptions=True)
-        assert ends[:43] == [LARGE] * 43
+        assert ends[:SHARE] == [LARGE] * SHARE
+
+
+async def test_pipeline_whose_second_stage_waits_for_59_seconds_loses_no_call(node, monkeypatch):
+    monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 1e6)
+    barrier = Barrier()
+    async with await node.actor(Peer) as actor:
+        flow = process_of(actor).connection._pipe.peer.connection.flow
+        receiver, content = exported(barrier), bytes(LARGE)
+        calls = [asyncio.ensure_future(actor.forward(receiver, content)) for _ in range(60)]
+        await until(lambda: barrier.count == SHARE and flow.waiting == 60 - SHARE)
+        for _ in range(59):
+            flow.tick()
+            await asyncio.sleep(0)
+            await until(lambda: not any(queue.is_probing for queue in flow._queues.values()))
+        assert flow.waiting == 60 - SHARE
+        barrier.is_full.set()
+        assert await asyncio.gather(*calls) == [LARGE] * 60
 
 
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):

@@ -103,8 +103,6 @@ SURVIVING_CALL_SECONDS = 30.0
 _INTERPRETER_BYTES: Final = 48 << 20
 _MEMORY_PER_CALL_BYTE: Final = 4
 """A guest holds a running call's decoded arguments, and needs further copies to decode or to forward them."""
-_STALL_FACTOR: Final = 3
-"""Calls that all wait for a later one may take three quarters of the memory beyond the interpreter's."""
 _MIN_CALL_BYTES: Final = 1 << 20
 _MAX_CALL_BYTES: Final = 96 << 20
 
@@ -207,8 +205,6 @@ class GuestConnection:
             pipe.peer.connection.spare_bytes = self.process.buffers.room_for_messages
             pipe.peer.connection.borrow_bytes = self.process.buffers.borrow
             pipe.peer.connection.flow.room.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
-            pipe.peer.connection.flow.room.peer_bytes = ConnectionLimits().call_bytes_in
-            pipe.peer.connection.flow.room.stall_factor = _STALL_FACTOR
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
             if self.process.direct_calls is not None:

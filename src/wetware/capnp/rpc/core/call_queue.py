@@ -28,31 +28,34 @@ class CallQueue:
     """The waiting and the running calls of one remote capability.
 
     Attributes:
+        is_patient: whether a probe has shown that the receiver queues the calls that it has read.
         is_probing: whether a probe is in flight.
         key: the capability's `id`.
         needs_probe: whether a stalled connection needs to know that the running calls were read.
         reference: the capability. A strong reference would keep the call of a pipelined one from being
             cancelled.
         running: the number of counted calls in progress.
-        seconds: how long the first waiting call has been the first.
+        seconds: how long calls have been waiting since a running one has ended.
+        shortage: what the first waiting call waits for, if the connection is full.
         unread: those of the running calls that the receiver may not have read.
         unread_bytes: their total size.
         waiting: the calls that have not been sent, oldest first.
     """
 
     __slots__ = (
-        *("_shortage", "is_probing", "key", "needs_probe", "reference", "running", "seconds", "unread"),
-        *("unread_bytes", "waiting"),
+        *("is_patient", "is_probing", "key", "needs_probe", "reference", "running", "seconds", "shortage"),
+        *("unread", "unread_bytes", "waiting"),
     )
 
     def __init__(self, cap: ImportCap | RemotePromise) -> None:
-        self._shortage: Shortage | None = None
+        self.is_patient = False
         self.is_probing = False
         self.key = id(cap)
         self.needs_probe = False
         self.reference = weakref.ref(cap)
         self.running = 0
         self.seconds = 0
+        self.shortage: Shortage | None = None
         self.unread: set[SentCall] = set()
         self.unread_bytes = 0
         self.waiting: OrderedDict[WaitingCall, None] = OrderedDict()
@@ -75,12 +78,12 @@ class CallQueue:
 
     def wait_for(self, shortage: Shortage | None) -> None:
         """Join the queues that wait for `shortage`, or keep the place among them. None leaves them."""
-        if shortage is not self._shortage:
-            if self._shortage is not None:
-                del self._shortage.queues[self]
+        if shortage is not self.shortage:
+            if self.shortage is not None:
+                del self.shortage.queues[self]
             if shortage is not None:
                 shortage.queues[self] = None
-            self._shortage = shortage
+            self.shortage = shortage
 
 
 class SentCall:

@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import hooks
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
+from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import InternalError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
@@ -280,8 +281,10 @@ def settled_answer(content: Content) -> Answer:
     return answer
 
 
-def answered_probe() -> Answer:
-    """Return the answer to a probe that has nothing to wait for."""
+def answered_probe(*, is_patient: bool = False) -> Answer:
+    """Return the answer to a probe that has nothing to wait for. Only a patient receiver's has results."""
+    if is_patient:
+        return settled_answer(MessageBuilder())
     return failed_answer(
         UnimplementedError(f"the object does not implement the interface {PROBE_INTERFACE:#x}")
     )

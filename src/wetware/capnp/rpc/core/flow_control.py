@@ -10,15 +10,17 @@ Invariants:
    never reads stalls only its own queue. A call is unread until it, or a later probe, has returned.
 3. A *probe* is a call of an interface that no object has. Each vat answers it once the final receiver has
    read the earlier calls (`Cap.probe`). So calls that have begun, such as long polls, do not hold up a queue.
-4. If the connection itself is full, the queues take turns. The calls in progress may be waiting for one of
-   the queued ones. So if nothing moves for a while, and probes show that no call is unread, the queued calls
-   leave anyway. They then meet the hard limits, and may fail with `overloaded`. So that stalled receivers
+4. If the connection itself is full, the queues take turns, and no call exceeds its room. The calls in
+   progress may be waiting for one of the queued ones. So if none ends for `STALL_SECONDS`, and probes show
+   that no call is unread, the queued calls that do not fit fail with `overloaded`. So that stalled receivers
    cannot block a connection, a part of its room is reserved for queues without unread calls.
 5. A waiting call is held by its sender. If that is a peer, the call is still in progress on the peer's
    connection, whose limits bound it. Waiting calls that nothing awaits are bounded here.
 6. Small calls on a lightly used connection are not counted, and never come here (`Questions.send_call`).
 7. A capability that returns to its host during a handoff would arrive as a new promise, which equals no other
    handle. So would a `ReturnedPromise`. Their calls wait, but only briefly: other callers share the queue.
+8. A *patient* receiver answers a probe with results. It queues the calls that it has read, so they are not a
+   deadlock: while it has any, no call of the connection fails. They leave some room to other receivers.
 
 Tests: `tests/capnp/test_core_flow_control.py`, with a seeded model.
 """
@@ -28,11 +30,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.call_queue import CallQueue, SentCall, WaitingCall
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, Cap, answered_probe, failed_answer
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, Cap, answered_probe
 from wetware.capnp.rpc.core.payload import DeferredContent
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.remote import Gate, HandoffPromise, ImportCap
-from wetware.capnp.rpc.core.room import Room, Shortage, ShortageState
+from wetware.capnp.rpc.core.room import STALL_SECONDS, Room, Shortage, ShortageState
 from wetware.capnp.rpc.core.wire import CALLER
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.capnp.wire.message import MessageBuilder
@@ -40,6 +42,7 @@ from wetware.capnp.wire.message import MessageBuilder
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from wetware.capnp import hooks
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.connection import Connection
     from wetware.capnp.rpc.core.remote import RemotePromise
@@ -111,6 +114,8 @@ class FlowControl:
                 call.await_handoffs(handoffs)
                 call.last_tick = self._ticks + MAX_HANDOFF_WAIT_SECONDS
                 self._wake(queue)
+            elif queue.seconds >= STALL_SECONDS:  # or a forwarded burst would fail at one window a second
+                self._wake(queue)
             return call
         answer = self._write(queue, cap, interface_id, method_id, content, hints, send_to, size)
         self._drop_if_unused(queue)
@@ -135,7 +140,7 @@ class FlowControl:
         """Implement `Cap.probe`. The peer gets a probe only if a call is unread, so none can be a signal."""
         queue = self._find_queue(cap)
         if queue is None or not (queue.waiting or queue.unread):
-            return answered_probe()
+            return answered_probe(is_patient=queue is not None and queue.is_patient)
         call = WaitingCall(self._connection.agenda, cap, queue, self._on_cancelled)
         self._append(queue, call)
         self._wake(queue)
@@ -172,18 +177,22 @@ class FlowControl:
 
     # --- for the connection and its owner
 
-    def on_ended(self, number: int) -> None:
+    def on_ended(self, number: int, interface_id: int) -> None:
         """Free the room of a question that has left the table."""
         call = self.sent.pop(number, None)
         if call is not None:
             queue = call.queue
             self.room.used_bytes -= call.size
             queue.running -= 1
+            queue.seconds = 0
             queue.mark_read(call)
             if queue.waiting:
                 self._due[queue] = None
             else:
                 self._drop_if_unused(queue)
+        if interface_id not in (0, PROBE_INTERFACE):
+            # An uncounted call may have been any receiver's. None begins while calls wait.
+            self.room.expect_room(frees_bytes=call is None or call.size > 0)
         self.resume()
 
     def resume(self) -> None:
@@ -197,11 +206,11 @@ class FlowControl:
         stuck = 0
         self._ticks += 1
         for queue in self._queues.values():
-            queue.seconds = queue.seconds + 1 if queue.waiting else 0
-            if queue.seconds >= REPORT_SECONDS:
-                stuck += len(queue.waiting)
-            if queue.waiting:  # its handoffs may be overdue, or a reserve may let it pass the others by now
-                self._due[queue] = None
+            if queue.waiting:
+                queue.seconds += 1
+                if queue.seconds >= REPORT_SECONDS:
+                    stuck += len(queue.waiting)
+                self._due[queue] = None  # its handoffs may be overdue, or a reserve may let it pass by now
         for shortage in self.room.shortages:
             if shortage.tick():
                 shortage.unconfirmed = list(self._queues.values())
@@ -274,7 +283,8 @@ class FlowControl:
         queue.is_probing = True
         earlier = list(queue.unread)
 
-        def on_return(_answer: object) -> None:
+        def on_return(answer: hooks.Answer) -> None:
+            queue.is_patient = queue.is_patient or answer.failure is None
             queue.is_probing = False
             queue.needs_probe = False
             for call in earlier:
@@ -289,6 +299,8 @@ class FlowControl:
         queues = shortage.unconfirmed
         while queues:
             queue = queues[-1]
+            if queue.is_patient and queue.running:
+                return
             if queue.needs_probe and queue.running and queue.capability() is not None:
                 self._send_probe(queue)
                 return
@@ -317,7 +329,6 @@ class FlowControl:
 
     def _take_first(self, queue: CallQueue) -> WaitingCall:
         self.waiting -= 1
-        queue.seconds = 0
         return queue.waiting.popitem(last=False)[0]
 
     def _on_cancelled(self, call: WaitingCall) -> None:
@@ -336,9 +347,12 @@ class FlowControl:
             allowed=limit,
         )
         for call in calls[limit:]:
-            self._on_cancelled(call)
-            call.release_params()
-            call.settle(None, error)
+            self._refuse(call, error)
+
+    def _refuse(self, call: WaitingCall, error: OverloadedError) -> None:
+        self._on_cancelled(call)
+        call.release_params()
+        call.settle(None, error)
 
     def _wake(self, queue: CallQueue) -> None:
         if queue.waiting:
@@ -367,10 +381,13 @@ class FlowControl:
         while queue.waiting:
             call = next(iter(queue.waiting))
             if call.params is not None:
-                if self._awaits_handoffs(queue, call) or not self._has_room(
-                    queue, call.interface_id, call.size
-                ):
+                if self._awaits_handoffs(queue, call):
                     return
+                if not self._has_room(queue, call.interface_id, call.size):
+                    if (refusal := self.room.refusal(queue, call.size)) is None:
+                        return
+                    self._refuse(call, refusal)
+                    continue
             elif call.action is None and queue.unread:  # another vat's probe
                 queue.wait_for(None)
                 self._send_probe(queue)
@@ -385,7 +402,7 @@ class FlowControl:
         if call.action is not None:
             call.run_action()
         elif cap is None or content is None:
-            call.link(answered_probe())
+            call.link(answered_probe(is_patient=queue.is_patient))
         else:
             call.link(
                 self._write(
@@ -414,8 +431,6 @@ class FlowControl:
         *,
         is_past_gates: bool = False,
     ) -> Answer:
-        if (refusal := self.room.refusal(size)) is not None:
-            return failed_answer(refusal)
         questions = self._connection.questions
         answer = questions.write_call(
             cap.address(), interface_id, method_id, content, hints, send_to, is_past_gates=is_past_gates

@@ -39,7 +39,7 @@ class Limits:
         error_details: whether to accept the codes and fields of the peer's errors.
         calls_out: the number of outgoing calls in progress above which further ones wait.
         call_bytes_out: the same for the total size of their parameters, without those of small calls.
-        patient_interface: an interface whose calls keep waiting even if they may be deadlocked; 0 for none.
+        patient_interface: an interface whose calls wait for `calls_out` for any time; 0 for none.
             They leave a part of `calls_out` to other calls.
         reply_bytes: the number of unsent bytes above which results are replaced by errors.
         shares_room: whether one capability's unread calls may take only a share of `calls_out` and

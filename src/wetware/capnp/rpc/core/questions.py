@@ -192,7 +192,7 @@ class Questions:
         if question.returned:
             self._end(question)
         elif (counted := self._connection.flow.sent.get(question.id)) is not None:
-            self._connection.flow.room.expect_room(counted.size)
+            self._connection.flow.room.expect_room(frees_bytes=counted.size > 0)
 
     def finish_tail_call(self, question: Question) -> None:
         """Send the `Finish` for a tail call, because the peer has finished its original call.
@@ -249,7 +249,7 @@ class Questions:
         question = self.entries.get(number)
         if question is None or not question.is_unreferenced:
             return False
-        exports = question.exports
+        exports, interface_id = question.exports, question.interface_id
         # if the weak reference survives removal from the table, other code holds the question
         ref = weakref.ref(question)
         del question, self.entries[number]
@@ -261,7 +261,7 @@ class Questions:
         if exports and release_params:
             connection.exports.release_descriptors(exports)
         self._ids.free(number)
-        connection.flow.on_ended(number)
+        connection.flow.on_ended(number, interface_id)
         connection.wire.finish(number, release_results=True)
         return True
 
@@ -356,4 +356,4 @@ class Questions:
             self._ids.free(question.id)
             flow = self._connection.flow
             if flow.sent or flow.waiting:
-                flow.on_ended(question.id)
+                flow.on_ended(question.id, question.interface_id)

@@ -15,12 +15,10 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.call_queue import CallQueue
     from wetware.capnp.rpc.core.connection import Connection
 
-__all__ = ["Room", "Shortage", "ShortageState"]
+__all__ = ["STALL_SECONDS", "Room", "Shortage", "ShortageState"]
 
-CALLS_STALL_SECONDS: Final = 3
-"""How long calls wait on a full connection, before and after the probes."""
-BYTES_STALL_SECONDS: Final = 12
-"""The same once more, before large calls fail. Few of them can fill a connection, and each may be slow."""
+STALL_SECONDS: Final = 60
+"""How long calls wait on a full connection on which no call ends. The probes are sent halfway."""
 
 
 class ShortageState(enum.Enum):
@@ -32,25 +30,24 @@ class ShortageState(enum.Enum):
     BEGUN = enum.auto()
     """All calls in progress have begun. That may have been just now, so they get time to end."""
     STALLED = enum.auto()
-    """They have not ended, and may be waiting for a queued one. No call waits any longer."""
+    """They have not ended, and may be waiting for a queued one. Calls that do not fit fail."""
 
 
 class Shortage:
     """The queues that wait for one resource of the connection. They take turns.
 
     Args:
-        stall_seconds: the time without movement until `CHECKING`, and again from `BEGUN` to `STALLED`; None
-            if the resource does not depend on the end of any call.
+        limit: the name of the resource in `Limits`; empty if its calls wait for any time.
 
     Attributes:
         unconfirmed: while checking, the queues that have not been probed.
     """
 
-    __slots__ = ("_seconds", "_stall_seconds", "queues", "state", "unconfirmed")
+    __slots__ = ("_seconds", "limit", "queues", "state", "unconfirmed")
 
-    def __init__(self, *, stall_seconds: int | None) -> None:
+    def __init__(self, limit: str = "") -> None:
         self._seconds = 0
-        self._stall_seconds = stall_seconds
+        self.limit = limit
         self.queues: OrderedDict[CallQueue, None] = OrderedDict()
         self.state = ShortageState.MOVING
         self.unconfirmed: list[CallQueue] = []
@@ -64,10 +61,9 @@ class Shortage:
         """Return whether a queue's next call must wait. `is_short` is whether the call exceeds the limit."""
         if self.queues and self.first is not queue:
             return True  # or a large call could wait forever, while smaller ones take the room
-        if is_short:
-            return self.state is not ShortageState.STALLED
-        self.note_movement()
-        return False
+        if not is_short:
+            self.note_movement()
+        return is_short
 
     def note_movement(self) -> None:
         """Record that there is room, or will be."""
@@ -78,10 +74,10 @@ class Shortage:
     def tick(self) -> bool:
         """Let one second pass. Return True if the check for a deadlock begins."""
         is_timed = self.state in (ShortageState.MOVING, ShortageState.BEGUN)
-        if not self.queues or self._stall_seconds is None or not is_timed:
+        if not (self.queues and self.limit and is_timed):
             return False
         self._seconds += 1
-        if self._seconds < self._stall_seconds:
+        if self._seconds < STALL_SECONDS // 2:
             return False
         self._seconds = 0
         is_first_phase = self.state is ShortageState.MOVING
@@ -95,36 +91,25 @@ class Room:
     Attributes:
         max_bytes: the total size of the calls in progress beyond which further ones wait.
         max_calls: the same for their number.
-        peer_bytes: the peer's `call_bytes_in`, by default the same as this end's.
-        stall_factor: the multiple of `max_bytes` that may be in progress once the calls have stalled.
         shortages: what queues can wait for, in the order in which a call needs it.
         used_bytes: the total size of the counted calls in progress.
     """
 
     __slots__ = (
-        *("_connection", "_for_bytes", "_for_calls", "_for_last_bytes", "_for_patient", "_for_transport"),
-        *("max_bytes", "max_calls", "peer_bytes", "shortages", "stall_factor", "used_bytes"),
+        *("_connection", "_for_bytes", "_for_calls", "_for_patient", "_for_transport"),
+        *("max_bytes", "max_calls", "shortages", "used_bytes"),
     )
 
     def __init__(self, connection: Connection) -> None:
         limits = connection.limits
         self._connection = connection
-        self._for_transport = Shortage(stall_seconds=None)
-        self._for_calls = Shortage(stall_seconds=CALLS_STALL_SECONDS)
-        self._for_patient = Shortage(stall_seconds=None)
-        self._for_bytes = Shortage(stall_seconds=CALLS_STALL_SECONDS)
-        self._for_last_bytes = Shortage(stall_seconds=BYTES_STALL_SECONDS)
-        self.shortages = (
-            self._for_transport,
-            self._for_calls,
-            self._for_patient,
-            self._for_bytes,
-            self._for_last_bytes,
-        )
+        self._for_transport = Shortage()
+        self._for_calls = Shortage("calls_out")
+        self._for_patient = Shortage()
+        self._for_bytes = Shortage("call_bytes_out")
+        self.shortages = (self._for_transport, self._for_calls, self._for_patient, self._for_bytes)
         self.max_bytes = limits.call_bytes_out
         self.max_calls = min(limits.calls_out, limits.questions)
-        self.peer_bytes = limits.call_bytes_in
-        self.stall_factor = 1.5
         self.used_bytes = 0
 
     def find_shortage(self, queue: CallQueue, interface_id: int, size: int) -> Shortage | None:
@@ -136,7 +121,7 @@ class Room:
         if self._for_transport.holds_up(queue, is_short=is_full):
             return self._for_transport
         free_calls = self.max_calls - len(connection.questions.entries)
-        if interface_id and interface_id == connection.limits.patient_interface:
+        if queue.is_patient or (interface_id and interface_id == connection.limits.patient_interface):
             # An idle queue may pass the others: they may all be waiting for its call.
             is_in_turn = queue.running > 0 or free_calls <= self.max_calls // 64
             if is_in_turn and self._for_patient.holds_up(queue, is_short=free_calls <= self.max_calls // 32):
@@ -145,19 +130,9 @@ class Room:
             return self._for_calls
         if not size or self._fits_reserve(queue, size):
             return None
-        if self._for_bytes.holds_up(queue, is_short=self._exceeds(size, self.max_bytes)):
-            return self._for_bytes
-        is_short = self._exceeds(size, self._max_stalled_bytes)
-        return self._for_last_bytes if self._for_last_bytes.holds_up(queue, is_short=is_short) else None
-
-    @property
-    def _max_stalled_bytes(self) -> int:
-        """What a stalled connection may have in progress. A guest runs out of memory before it refuses."""
-        return min(int(self.max_bytes * self.stall_factor), self.peer_bytes * 63 // 64)
-
-    def _exceeds(self, size: int, limit: int) -> bool:
         # A call that is larger than the limit must not need a connection without any other call.
-        return self.used_bytes + size > limit and self.used_bytes > self.max_bytes // 8
+        is_short = self.used_bytes + size > self.max_bytes and self.used_bytes > self.max_bytes // 8
+        return self._for_bytes if self._for_bytes.holds_up(queue, is_short=is_short) else None
 
     def _fits_reserve(self, queue: CallQueue, size: int) -> bool:
         """Return whether a modest call may pass the large ones of receivers that fill the connection."""
@@ -179,23 +154,30 @@ class Room:
         has_large_calls = size > 0 and queue.unread_bytes > 0
         return has_large_calls and 7 * (queue.unread_bytes + size) > self.max_bytes - self.used_bytes
 
-    def expect_room(self, size: int) -> None:
-        """Note that a call of this size was cancelled. Its room is free once the peer has confirmed that."""
+    def expect_room(self, *, frees_bytes: bool) -> None:
+        """Note that a call has ended, or will once the peer has confirmed its cancellation."""
         self._for_calls.note_movement()
-        if size:
+        if frees_bytes:
             self._for_bytes.note_movement()
-            self._for_last_bytes.note_movement()
 
-    def refusal(self, size: int) -> OverloadedError | None:
-        """Return the error for a call that need not wait any longer, but still does not fit."""
-        limit = self._max_stalled_bytes
-        if not (size and self._for_last_bytes.state is ShortageState.STALLED and self._exceeds(size, limit)):
+    def refusal(self, queue: CallQueue, size: int) -> OverloadedError | None:
+        """Return the error for a queue's next call, which does not fit, unless it should keep waiting."""
+        shortage = queue.shortage
+        if shortage is None or shortage.state is not ShortageState.STALLED or shortage.first is not queue:
             return None
+        if queue.seconds < STALL_SECONDS:  # it came later, or its calls end without freeing this resource
+            return None
+        if shortage is self._for_calls:
+            used, needed, allowed = len(self._connection.questions.entries), 1, self.max_calls
+            running, advice = f"{used} calls", "make fewer calls at once"
+        else:
+            used, needed, allowed = self.used_bytes, size, self.max_bytes
+            running = f"calls with {used} bytes of arguments"
+            advice = "make fewer large calls at once, or give a sandboxed caller or callee more memory"
         return OverloadedError(
-            f"this call was not sent, because calls with {self.used_bytes} bytes of arguments have begun "
-            f"(maximum {limit}), and none has ended for {2 * (CALLS_STALL_SECONDS + BYTES_STALL_SECONDS)} s: "
-            "make fewer large calls at once, or give a sandboxed caller or callee more memory",
-            limit="call_bytes_out",
-            used=self.used_bytes + size,
-            allowed=limit,
+            f"this call was not sent, because {running} have begun (maximum {allowed}), and none has ended "
+            f"for {STALL_SECONDS} s: {advice}",
+            limit=shortage.limit,
+            used=used + needed,
+            allowed=allowed,
         )
