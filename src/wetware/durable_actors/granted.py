@@ -18,12 +18,13 @@ import re
 import time
 from contextlib import aclosing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, cast
 
 from wetware.base.guest_protocol.turns import EVENTS_METHOD, checked_key
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.envelope import opened
 from wetware.base.values.plain_steps import decoding
+from wetware.capnp.rpc.patient import PATIENT_METHODS
 from wetware.durable_actors.caller import OUTAGE_SECONDS, new_call_id
 from wetware.durable_actors.core.records import checked_class_name
 from wetware.durable_actors.core.turn import Origin, Request
@@ -129,6 +130,8 @@ class GrantedActor(HostObject_Server):
     """
 
     __slots__ = ("_caller", "_durable", "_outage_seconds", "_streams", "account", "grant")
+
+    METHODS: ClassVar = {**HostObject_Server.METHODS, **PATIENT_METHODS}
 
     def __init__(
         self,

@@ -13,8 +13,9 @@ Tests: `tests/durable_actors/test_durable_grants.py`.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
+from wetware.capnp.rpc.patient import PATIENT_METHODS
 from wetware.errors import LocalError, WetwareError
 from wetware.schema import actors_capnp as wire
 
@@ -45,6 +46,8 @@ class ActorsServer(wire.Actors_Server):
     """
 
     __slots__ = ("_actors", "_report")
+
+    METHODS: ClassVar = {**wire.Actors_Server.METHODS, **PATIENT_METHODS}
 
     def __init__(
         self,
@@ -180,6 +183,8 @@ class ActorHostServer(wire.ActorHost_Server):
     """What another node can ask of this one, for an account. For `actors`, see `ActorsServer`."""
 
     __slots__ = ("_actors",)
+
+    METHODS: ClassVar = {**wire.ActorHost_Server.METHODS, **PATIENT_METHODS}
 
     def __init__(self, actors: Callable[[], AccountActors]) -> None:
         self._actors = actors
