@@ -294,7 +294,7 @@ async def test_leash_forgets_the_addresses_of_providers_that_are_gone():
             await channel.send(connection.bootstrap(Process))
             await (await Channel(held.client, Process).receive()).address()
             connection.kill()
-            most = max(most, len(held._membrane.others.addresses))
+            most = max(most, len(held._binding().membrane.others.addresses))
     assert 0 < most < 10
 
 

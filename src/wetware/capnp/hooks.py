@@ -101,6 +101,10 @@ class Answer:
         """Call `listener(self)` when the answer arrives, or immediately if it already has."""
         raise NotImplementedError
 
+    def is_foreign_thread(self) -> bool:
+        """Return whether the call's event loop is running in another thread than the caller's."""
+        return False
+
     done: bool
     """Whether the results or an error have arrived."""
 

@@ -18,6 +18,7 @@ import asyncio
 import types
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
+from wetware.capnp.rpc.core.agenda import foreign_thread_error
 from wetware.capnp.wire.reader import StructReader
 
 if TYPE_CHECKING:
@@ -92,6 +93,8 @@ class PendingCall(Pipeline, Generic[R_co]):
         if _before_wait_hook and not answer.done:
             _before_wait_hook[0](answer)
         if not answer.done:
+            if answer.is_foreign_thread():
+                raise foreign_thread_error()
             future = asyncio.get_running_loop().create_future()
             answer.listen(lambda _: None if future.done() else future.set_result(None))
             try:
@@ -108,6 +111,8 @@ class PendingCall(Pipeline, Generic[R_co]):
 
     def cancel(self) -> None:
         """Cancel the call, including the callee's handler."""
+        if self._answer.is_foreign_thread():
+            raise foreign_thread_error()
         self._answer.cancel()
 
 

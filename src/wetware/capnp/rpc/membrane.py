@@ -472,6 +472,10 @@ class _ForwardedAnswer(Answer):
         self._inward = inward
         self._forwarded_answer: Answer | None = within
 
+    def is_foreign_thread(self) -> bool:
+        inner = self._forwarded_answer
+        return inner is not None and inner.is_foreign_thread()
+
     def on_forwarded_call_done(self, answer: hooks.Answer) -> None:
         """Complete this answer with the outcome of the forwarded call."""
         within = self._forwarded_answer

@@ -77,6 +77,7 @@ class Runner:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.agenda = CallbackQueue(self._wake)
+        self.agenda.runs_elsewhere = self._runs_elsewhere
         self.buffer = memoryview(bytearray(256 << 10))
         self._spare_task: HandlerTask | None = None
         self._scheduled = False
@@ -103,6 +104,9 @@ class Runner:
         This avoids `get_running_loop`, which makes a system call.
         """
         return self._ident == threading.get_ident() and self.loop.is_running()
+
+    def _runs_elsewhere(self) -> bool:
+        return self.loop.is_running() and asyncio._get_running_loop() is not self.loop  # noqa: SLF001 - documented
 
     def _wake(self) -> None:
         """Schedule a run of the callback queue. Destructors may also call this, from any thread."""

@@ -7,17 +7,22 @@ Invariants:
    (`tests/capnp/test_core_promises.py`).
 2. A callback never runs inside the code that posted it.
 3. A destructor may post from any thread at any time: `deque.append` is atomic, and `wake` only schedules.
+4. Nothing else is safe in another thread, so calls, waits and cancellations check for one
+   (`tests/capnp/test_foreign_threads.py`).
 """
 
 from __future__ import annotations
 
 from collections import deque
+from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["CallbackQueue"]
+__all__ = ["CallbackQueue", "foreign_thread_error"]
 
 _MAX_RUN_SECONDS: Final = 0.02
 _UNTIMED_CALLBACKS: Final = 2
@@ -26,6 +31,14 @@ _UNTIMED_CALLBACKS: Final = 2
 
 def _do_nothing() -> None:
     """Do nothing. This is the default `wake` callback, for an owner that calls `run` itself."""
+
+
+def foreign_thread_error() -> LocalError:
+    """Return the error for the use of a capability or a call outside its event loop."""
+    return LocalError(
+        "this capability or call belongs to an event loop in another thread: use it there, or pass "
+        "`exported` functions that do"
+    )
 
 
 class CallbackQueue:
@@ -37,15 +50,23 @@ class CallbackQueue:
         wake: called when a callback is posted while the queue is not busy; must be safe in a destructor and
             in any thread.
         cpu_clock: if set, limits the time of a run. All calls that waited for a promise are queued at once.
+        runs_elsewhere: if set, returns whether the queue's event loop is running in another thread.
     """
 
-    __slots__ = ("busy", "cpu_clock", "due", "wake")
+    __slots__ = ("_thread", "busy", "cpu_clock", "due", "runs_elsewhere", "wake")
 
     def __init__(self, wake: Callable[[], None] = _do_nothing) -> None:
         self.due: deque[tuple[Callable[[Any], object], Any]] = deque()
         self.busy = False
         self.wake = wake
         self.cpu_clock: Callable[[], float] | None = None
+        self.runs_elsewhere: Callable[[], bool] | None = None
+        self._thread: int = get_ident()
+
+    def is_foreign_thread(self) -> bool:
+        """Return whether the caller would race with the queue's event loop."""
+        # A loop can move to another thread, but asking it takes a system call.
+        return get_ident() != self._thread and self.runs_elsewhere is not None and self.runs_elsewhere()
 
     def post(self, do: Callable[[Any], object], what: Any) -> None:
         """Queue a call of the function `do` with the argument `what`."""

@@ -16,7 +16,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
-from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, capability_at
+from wetware.capnp.rpc.core.agenda import foreign_thread_error
+from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, capability_at, failed_answer
 from wetware.capnp.rpc.core.promise import QueuedAnswer
 from wetware.capnp.rpc.exceptions import CallCancelledError
 from wetware.capnp.wire.message import MessageBuilder
@@ -78,8 +79,10 @@ class LocalCap(Cap):
         method_id: int,
         content: Content,
         hints: int = 0,  # noqa: ARG002 - the signature is the hook's
-    ) -> LocalCall:
+    ) -> Answer:
         host = self.host
+        if host.agenda.is_foreign_thread():
+            return failed_answer(foreign_thread_error())
         call = LocalCall(host.agenda, self, interface_id, method_id, content)
         host.agenda.post(host.start, call)
         return call

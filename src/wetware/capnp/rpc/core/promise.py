@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from wetware.capnp.rpc.core.agenda import foreign_thread_error
 from wetware.capnp.rpc.core.capability import (
     PROBE_INTERFACE,
     Answer,
@@ -21,6 +22,7 @@ from wetware.capnp.rpc.core.capability import (
     Path,
     capability_at,
     cycle_error,
+    failed_answer,
 )
 from wetware.capnp.rpc.exceptions import CallCancelledError, FailedError
 from wetware.capnp.wire.message import MessageBuilder
@@ -102,6 +104,8 @@ class PromiseCap(PromiseBase):
         hook = self.resolved()
         if hook is not self:
             return hook.send(interface_id, method_id, content, hints)
+        if self._agenda.is_foreign_thread():
+            return failed_answer(foreign_thread_error())
         answer = ForwardAnswer(self._agenda, self)
         self._queue.append((interface_id, method_id, content, hints, answer))
         return answer
@@ -174,6 +178,9 @@ class QueuedAnswer(Answer):
         super().__init__()
         self._agenda = agenda
         self.cancel_requested = False
+
+    def is_foreign_thread(self) -> bool:
+        return self._agenda.is_foreign_thread()
 
     def link(self, inner: Answer) -> None:
         """Make this answer complete with the outcome of `inner`.

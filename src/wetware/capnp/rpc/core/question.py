@@ -67,6 +67,9 @@ class Question(Answer):
         self.returned = False
         self.tail = self.is_forwarded = False
 
+    def is_foreign_thread(self) -> bool:
+        return self._connection.agenda.is_foreign_thread()
+
     def _existing_pipelined_cap(self, path: Path) -> Cap | None:
         if self._pipes is not None:
             ref = self._pipes.get(path)

@@ -18,6 +18,7 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING
 
+from wetware.capnp.rpc.core.agenda import foreign_thread_error
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, failed_answer
 from wetware.capnp.rpc.core.flow_control import SMALL_CALL_BYTES
 from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, DeferredContent, RpcMessage, size_of
@@ -76,6 +77,8 @@ class Questions:
     ) -> Answer:
         """Send a call to `cap`, whose address is `target`, as soon as its receiver has room."""
         connection = self._connection
+        if connection.agenda.is_foreign_thread():
+            return failed_answer(foreign_thread_error())
         flow = connection.flow
         if content.__class__ is MessageBuilder and content.more is None:  # `size_of`, inlined for speed
             size = len(content.segment)

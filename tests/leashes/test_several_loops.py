@@ -1,0 +1,137 @@
+"""One leash serves several event loops at once, with shared rules."""
+
+import asyncio
+import threading
+
+import pytest
+from guests_fixtures import NEEDS_PYTHON_GUESTS
+from waiting import until
+
+import wetware
+from other_loop import other_loop
+from wetware import BrokenError, LocalError, Proxy, exported, leash
+from wetware.capnp.client import hook_of
+from wetware.guest import granted
+from wetware.leashes import leash as leash_module
+from wetware.spawn.calls.object_server import MAX_CONCURRENT_CALLS
+
+
+async def call(held, *arguments):
+    return await Proxy(held)(*arguments)
+
+
+def thread_id():
+    return threading.get_ident()
+
+
+@pytest.mark.parametrize("depth", [1, 2])
+async def test_each_loop_serves_its_own_calls(depth):
+    held = leash(thread_id) if depth == 1 else leash(leash(thread_id))
+    async with other_loop() as there:
+        for _ in range(2):
+            assert await call(held) == thread_id()
+            assert await there(lambda: call(held)) != thread_id()
+
+
+@pytest.mark.guarantee("leashes")
+async def test_loops_share_the_counters_and_the_record():
+    records = []
+    held = leash(lambda: "paid", max_calls=30, record=records.append)
+
+    async def use():
+        return await asyncio.gather(*(call(held) for _ in range(20)), return_exceptions=True)
+
+    async with other_loop() as there:
+        first, second = await asyncio.gather(there(use), use())
+    assert (first + second).count("paid") == 30
+    assert [each.done for each in records].count(False) == 10
+
+
+@pytest.mark.guarantee("leashes")
+async def test_revocation_ends_the_calls_of_all_loops_and_of_later_ones():
+    begun = []
+
+    async def wait():
+        begun.append(None)
+        await asyncio.Event().wait()
+
+    held = leash(wait)
+    async with other_loop() as there, other_loop() as later:
+        calls = [asyncio.ensure_future(call(held)), there(lambda: call(held))]
+        await until(lambda: len(begun) == 2)
+        held.revoke("enough")
+        for each in *calls, later(lambda: call(held)):
+            with pytest.raises(BrokenError, match="enough"):
+                await each
+
+
+@pytest.mark.guarantee("leashes")
+async def test_no_call_passes_once_another_thread_has_revoked_the_leash():
+    begun = []
+    held = leash(lambda: begun.append(None))
+    proxy = Proxy(held)
+    thread = threading.Thread(target=held.revoke)
+    thread.start()
+    thread.join()  # this loop has had no turn since
+    with pytest.raises(BrokenError, match="revoked"):
+        await proxy()
+    assert not begun
+
+
+async def test_calls_that_wait_for_a_slot_on_two_loops_all_return():
+    async def slow():
+        await asyncio.sleep(0)
+        return 1
+
+    held = leash(slow)
+
+    async def use():
+        return sum(await asyncio.gather(*(call(held) for _ in range(2 * MAX_CONCURRENT_CALLS))))
+
+    async with other_loop() as there:
+        assert [await use(), await there(use)] == [2 * MAX_CONCURRENT_CALLS] * 2
+
+
+async def test_approver_is_asked_on_the_loop_of_each_call():
+    asked = []
+    held = leash(thread_id, ask=lambda _call: asked.append(thread_id()) or True)
+    async with other_loop() as there:
+        assert [await call(held), await there(lambda: call(held))] == asked
+
+
+async def test_shown_leash_is_listed_on_one_open_loop(monkeypatch):
+    listed = []
+    monkeypatch.setattr(leash_module, "register_leash", lambda _status: listed.append(thread_id()))
+    held = leash(thread_id, shown=True)
+    async with other_loop() as there:
+        first = await there(lambda: call(held))
+        await call(held)
+        assert listed == [first]
+    await call(held)
+    assert listed == [first, thread_id()]
+
+
+async def test_leash_of_another_loops_capability_raises():
+    held = leash(Proxy(hook_of(exported(thread_id))))
+    async with other_loop() as there:
+        with pytest.raises(LocalError, match="belongs to an event loop in another thread"):
+            await there(lambda: call(held))
+    assert await call(held) == thread_id()
+
+
+class User:
+    async def use(self):
+        return await granted("tool")(0)
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+async def test_actor_and_sandbox_share_a_leash():
+    shared = leash(lambda n: n, max_calls=102)
+    async with wetware.Node() as node:
+        user = await node.actor(User, capabilities={"tool": shared})
+        await user.use()
+        async with wetware.AsyncSandbox(capabilities={"tool": shared}) as box:
+            assert (await box.run("sum([await tool(1) for _ in range(100)])")).value == 100
+            await user.use()
+            assert "used up" in (await box.run("await tool(1)")).stderr
