@@ -55,7 +55,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from wetware.capnp.pending import PendingCall
-    from wetware.capnp.rpc.core.local import LocalCall
     from wetware.schema.host_object_capnp import HostObject_CallParams_Fields
     from wetware.spawn.usage import Usage
     from wetware.wasm.streams.waker import Waker
@@ -103,7 +102,7 @@ class _Call:
         self.target = target
         self.method = method
         self.arguments = arguments
-        self.pending: PendingCall[Any] | LocalCall | None = None
+        self.pending: PendingCall[Any] | Answer | None = None
         self.is_cancelled = False
         self.sender: Sender | None = None
 

@@ -1,4 +1,4 @@
-"""The RPC core: capabilities, promises, the state of a connection. No I/O, no clock, no threads.
+"""The RPC core: capabilities, promises, the state of a connection. No I/O, no clock, one thread.
 
 `peer.py` consumes bytes, which `capnp/wire/framing.py` divides into messages, and produces the bytes to send.
 It forwards large messages in steps. `decode.py` dispatches each message to the tables of `connection.py`:
