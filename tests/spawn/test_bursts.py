@@ -143,11 +143,12 @@ async def test_actor_sends_more_in_one_burst_than_its_memory_could_hold_encoded(
         assert receiver.take_counts() == {"a": 20}
 
 
-async def test_large_calls_that_return_to_their_actor_do_not_end_it(node, monkeypatch):
+@pytest.mark.parametrize("count", [20, pytest.param(60, marks=NIGHTLY)])
+async def test_large_calls_that_return_to_their_actor_do_not_end_it(node, monkeypatch, count):
     monkeypatch.setattr(transport, "FLOW_TICK_SECONDS", 0.01)
     content = bytes(LARGE)
     async with await node.actor(Peer) as first, await node.actor(Peer) as second:
-        calls = (first.pass_on(second, first, content) for _ in range(60))
+        calls = (first.pass_on(second, first, content) for _ in range(count))
         ends = await asyncio.gather(*calls, return_exceptions=True)
         assert all(end == LARGE or isinstance(end, LimitError | RuntimeError) for end in ends)
         assert await first.put("b", 0) == 0
@@ -299,7 +300,7 @@ async def test_pipeline_whose_second_stage_waits_for_59_seconds_loses_no_call(no
     barrier = Barrier()
     async with await node.actor(Peer) as actor:
         flow = process_of(actor).connection._pipe.peer.connection.flow
-        receiver, content = exported(barrier), bytes(LARGE)
+        receiver, content = exported(barrier), "x" * LARGE
         calls = [asyncio.ensure_future(actor.forward(receiver, content)) for _ in range(60)]
         await until(lambda: barrier.count == SHARE and flow.waiting == 60 - SHARE)
         for _ in range(59):
