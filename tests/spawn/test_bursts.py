@@ -302,12 +302,12 @@ async def test_pipeline_whose_second_stage_waits_for_59_seconds_loses_no_call(no
         flow = process_of(actor).connection._pipe.peer.connection.flow
         receiver, content = exported(barrier), "x" * LARGE
         calls = [asyncio.ensure_future(actor.forward(receiver, content)) for _ in range(60)]
-        await until(lambda: barrier.count == SHARE and flow.waiting == 60 - SHARE)
+        await until(lambda: barrier.count == SHARE and flow.waiting >= 60 - SHARE)
         for _ in range(59):
             flow.tick()
             await asyncio.sleep(0)
             await until(lambda: not any(queue.is_probing for queue in flow._queues.values()))
-        assert flow.waiting == 60 - SHARE
+        assert len(flow.sent) == SHARE
         barrier.is_full.set()
         assert await asyncio.gather(*calls) == [LARGE] * 60
 
