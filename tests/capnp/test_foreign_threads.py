@@ -6,8 +6,8 @@ import threading
 import pytest
 from lab import Lab, pair
 from lab_capnp import Echo
-
 from other_loop import other_loop
+
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.errors import LocalError

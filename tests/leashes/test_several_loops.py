@@ -5,10 +5,10 @@ import threading
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from other_loop import other_loop
 from waiting import until
 
 import wetware
-from other_loop import other_loop
 from wetware import BrokenError, LocalError, Proxy, exported, leash
 from wetware.capnp.client import hook_of
 from wetware.guest import granted
