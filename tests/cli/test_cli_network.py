@@ -27,7 +27,7 @@ def test_program_gets_no_network_access_by_default():
     assert given() == (None, None, {"memory": 1})
 
 
-def test_options_configure_http_and_tcp_capabilities(monkeypatch):
+async def test_options_configure_http_and_tcp_capabilities(monkeypatch):
     monkeypatch.setenv("TOKEN", "Bearer s")
     http, tcp, _ = given(
         http=("example.org", "*.site.test=127.0.0.1:8080"),

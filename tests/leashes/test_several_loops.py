@@ -7,12 +7,14 @@ import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from other_loop import other_loop
 from waiting import until
+from web_server import WebServer
 
 import wetware
-from wetware import BrokenError, LocalError, Proxy, exported, leash
+from wetware import BrokenError, Http, LocalError, Proxy, exported, leash
 from wetware.capnp.client import hook_of
 from wetware.guest import granted
 from wetware.leashes import leash as leash_module
+from wetware.schema.http_capnp import Requester
 from wetware.spawn.calls.object_server import MAX_CONCURRENT_CALLS
 
 
@@ -78,12 +80,13 @@ async def test_no_call_passes_once_another_thread_has_revoked_the_leash():
     assert not begun
 
 
-async def test_calls_that_wait_for_a_slot_on_two_loops_all_return():
+@pytest.mark.parametrize("is_in_threads", [False, True])
+async def test_calls_that_wait_for_a_slot_on_two_loops_all_return(is_in_threads):
     async def slow():
         await asyncio.sleep(0)
         return 1
 
-    held = leash(slow)
+    held = leash(exported(lambda: 1, call_in="thread") if is_in_threads else slow)
 
     async def use():
         return sum(await asyncio.gather(*(call(held) for _ in range(2 * MAX_CONCURRENT_CALLS))))
@@ -111,8 +114,28 @@ async def test_shown_leash_is_listed_on_one_open_loop(monkeypatch):
     assert listed == [first, thread_id()]
 
 
-async def test_leash_of_another_loops_capability_raises():
-    held = leash(Proxy(hook_of(exported(thread_id))))
+async def test_each_loop_has_its_own_http_connections_and_both_share_the_quota():
+    async def get():
+        return (await held.client._as(Requester).get(url="http://site.test/")).response.status
+
+    async with WebServer({"/": "hello"}) as web, other_loop() as there:
+        held = leash(http := Http(f"site.test={web.at}", requests=2))
+        assert [await get(), await there(get)] == [200, 200]
+        assert len({each._pool for each in http._senders.values()}) == 2
+        with pytest.raises(wetware.LimitError, match="used up"):
+            await get()
+
+        async def close():
+            http.released()
+
+        await asyncio.gather(close(), there(close))
+
+
+@pytest.mark.parametrize("has_limit", [False, True])
+async def test_leash_of_another_loops_capability_or_limit_raises(has_limit):
+    thing = exported(thread_id, max_concurrent_calls=1) if has_limit else Proxy(hook_of(exported(thread_id)))
+    held = leash(thing)
+    await call(held)
     async with other_loop() as there:
         with pytest.raises(LocalError, match="belongs to an event loop in another thread"):
             await there(lambda: call(held))

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from threading import Lock
+from typing import Final
 
 from wetware.errors import LimitError, LocalError
 
 __all__ = ["UsageLimiter"]
+
+_CONSUMING: Final = Lock()
+"""The holders of a grant can be on several event loops."""
 
 
 class UsageLimiter:
@@ -52,8 +57,11 @@ class UsageLimiter:
 
         Raises `LimitError` if fewer than `count` are left.
         """
-        if not self._remaining:
-            return
+        if self._remaining:
+            with _CONSUMING:
+                self._consume(kinds, count)
+
+    def _consume(self, kinds: tuple[str, ...], count: int) -> None:
         names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):
             if (left := self._remaining.get(name, count)) < count:

@@ -16,6 +16,7 @@ The named tests are in `tests/services/test_http.py`.
 
 from __future__ import annotations
 
+import asyncio
 import math
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
@@ -208,7 +209,7 @@ class Http(RequesterServer):
         request_bytes: the maximum size of a request body.
         response_bytes: the maximum size of a response body, after decompression.
         seconds: the timeout for a request, up to the last byte of its response.
-        connections: the maximum number of concurrent connections; further requests wait.
+        connections: the maximum number of concurrent connections of each event loop; further requests wait.
         requests: the maximum total number of requests by all holders of this grant or a narrowed one;
             unlimited by default. Each redirect that is followed counts as a request.
         secrets: headers to add to requests, hidden from programs, as a mapping from host (as above) to header
@@ -220,7 +221,7 @@ class Http(RequesterServer):
         LocalError: an argument is invalid.
     """
 
-    __slots__ = ("_cached_sender", "_making", "granted")
+    __slots__ = ("_making", "_senders", "granted")
 
     def __init__(
         self,
@@ -246,16 +247,18 @@ class Http(RequesterServer):
         added.check_hosts_granted(granted)
         allowance = UsageLimiter(requests, "requests")
         scope = NetworkScope(granted)
-        self._cached_sender: Sender | None = None
+        self._senders: dict[asyncio.AbstractEventLoop, Sender] = {}  # a connection belongs to its loop
 
         def make() -> Sender:
             from wetware.services.http.exchange import RequestLimits
             from wetware.services.http.sender import Sender
 
-            if self._cached_sender is None:
+            if (loop := asyncio.get_running_loop()) not in self._senders:
+                for closed in [each for each in list(self._senders) if each.is_closed()]:
+                    self._senders.pop(closed, None)
                 bounds = RequestLimits(seconds, request_bytes, response_bytes)
-                self._cached_sender = Sender(scope, bounds, connections, dialer or Dialer(), tls, allowance)
-            return self._cached_sender
+                self._senders[loop] = Sender(scope, bounds, connections, dialer or Dialer(), tls, allowance)
+            return self._senders[loop]
 
         super().__init__(make, Permission(scope, checked_methods(methods), added))
 
@@ -265,8 +268,8 @@ class Http(RequesterServer):
 
     def released(self) -> None:
         """Close the connections once they are idle, because the last reference to this capability is gone."""
-        if self._cached_sender is not None:
-            self._cached_sender.close_when_idle()
+        if (loop := asyncio._get_running_loop()) in self._senders:  # noqa: SLF001 - documented
+            self._senders[loop].close_when_idle()
 
 
 class _RevocableRequester(RequesterServer):

@@ -64,6 +64,7 @@ class ThreadCaller:
         self._threads = CallThreads("wetware-exported", executor=executor)
         self._slots = asyncio.Semaphore(max_threads)
         self._abandoned: set[asyncio.Future[Outcome]] = set()
+        self.for_another_loop: Callable[[], ThreadCaller] = partial(ThreadCaller, max_threads, executor)
 
     @property
     def blocking_calls(self) -> int:
