@@ -7,21 +7,23 @@ unless it is a store that its own node can remake (`kv/granted_stores.py`).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from wetware.kv.client import Store, item_from_message, store_of
+from wetware.kv.client import Store, store_of
 from wetware.services.blobs.client import Blobs, blobs_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import Awaitable, Callable
 
     from wetware.client.connections import FailoverClient
-    from wetware.kv.core.transaction import Committed, Event, Item
+    from wetware.kv.core.transaction import Committed
     from wetware.schema.blobs_capnp import Blobs as BlobsClient
     from wetware.schema.core_capnp import Session
     from wetware.schema.store_capnp import Store as StoreClient
 
 __all__ = ["FailoverBlobs", "FailoverStore"]
+
+T = TypeVar("T")
 
 
 class FailoverStore(Store):
@@ -50,27 +52,8 @@ class FailoverStore(Store):
         """The store's capability on the current connection."""
         return self._store_of_current_session().capability
 
-    async def get(self, key: str) -> Item | None:
-        return await self._client.repeat(lambda _: self._store_of_current_session().get(key))
-
-    async def items(self, prefix: str = "") -> AsyncIterator[Item]:
-        after, more = "", True
-
-        async def next_page(_: object) -> tuple[list[Item], bool]:
-            page = await self.capability.list(prefix=prefix, after=after)
-            return [item_from_message(found) for found in page.items], page.more
-
-        while more:
-            items, more = await self._client.repeat(next_page)
-            for item in items:
-                after = item.key
-                yield item
-
-    async def revision(self) -> int:
-        return await self._client.repeat(lambda _: self._store_of_current_session().revision())
-
-    async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        return await self._client.repeat(lambda _: self._store_of_current_session().changes(prefix, since))
+    def _repeat(self, request: Callable[[StoreClient], Awaitable[T]]) -> Awaitable[T]:
+        return self._client.repeat(lambda _: request(self.capability))
 
     async def commit(self, **transaction: Any) -> Committed:
         await self._client.reached()

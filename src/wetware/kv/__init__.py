@@ -1,7 +1,8 @@
 """The cluster's key-value store: versioned keys, transactions, watches and leases.
 
-`Store` (`client.py`) is the client, also for guests. `server.py` is the node's side, and `usage.py` enforces
-an account's limits. `granted_stores.py` gives a program the store of its own node, which
+`Store` (`client.py`) is the client, also for guests, and `tenure.py` stops a block whose lease is lost.
+`server.py` is the node's side, and `usage.py` enforces an account's limits.
+`granted_stores.py` gives a program the store of its own node, which
 `revocation_reports.py` ends if another node revokes the account.
 `cluster_store.py` routes each request to an engine (`engine.py`). In `embedded.py`, each
 change is a Raft entry that is applied to `core/keyspace.py`, and `watches.py` answers the watches. `etcd/`
@@ -21,5 +22,16 @@ cluster-wide names of the capability store, and `metrics.py` has the metrics.
 
 from wetware.kv.client import HeldLease, HeldLock, Store, store_of
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item
+from wetware.kv.tenure import LeaseLostError
 
-__all__ = ["Committed", "CompactedError", "Event", "HeldLease", "HeldLock", "Item", "Store", "store_of"]
+__all__ = [
+    "Committed",
+    "CompactedError",
+    "Event",
+    "HeldLease",
+    "HeldLock",
+    "Item",
+    "LeaseLostError",
+    "Store",
+    "store_of",
+]

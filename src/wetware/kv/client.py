@@ -10,25 +10,31 @@ Keys are text of 1 to 1,024 bytes. Values are bytes; text is stored as UTF-8.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import math
-from typing import TYPE_CHECKING, Final
+import weakref
+from contextvars import ContextVar
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeVar
 
-from wetware.base.client_silence import HOLDER_WAS_SILENT
 from wetware.base.keyword_arguments import to_seconds
-from wetware.capnp.client import hook_of, release, resolved
-from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
+from wetware.capnp.client import hook_of, release
+from wetware.capnp.rpc.runner import server_of
+from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
 from wetware.kv.granted_stores import record_narrowing, record_origin
+from wetware.kv.tenure import LeaseLostError, State, Tenure, is_refusal
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.node_support import check_node_provides
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterator, Mapping
+    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Mapping
 
     from wetware.capnp.client import Client
+    from wetware.capnp.hooks import Hook
     from wetware.capnp.runtime import Server
     from wetware.schema.core_capnp import Session
     from wetware.schema.store_capnp import Event as EventMessage
@@ -44,6 +50,8 @@ __all__ = [
     "store_of",
 ]
 
+T = TypeVar("T")
+
 DEFAULT_LEASE_SECONDS: Final = 10.0
 """The default time for which a lease lasts while its holder's node is unreachable."""
 MIN_LEASE_SECONDS: Final = 1.0
@@ -51,6 +59,12 @@ MAX_LEASE_SECONDS: Final = 86_400.0
 
 _held_locks: Final[dict[str, list[HeldLock]]] = {}
 """This program's locks, by the last segment of their keys, since any handle may be used to write them."""
+_enclosing_locks: Final[ContextVar[tuple[HeldLock, ...]]] = ContextVar("enclosing locks", default=())
+"""The locks in whose blocks this task runs, or was started."""
+_roots: Final[weakref.WeakKeyDictionary[Hook, tuple[StoreClient, str]]] = weakref.WeakKeyDictionary()
+"""See `_root_of`. By hook, because a handle may be wrapped in another `Store`."""
+_NO_VERSION: Final = (1 << 63) - 1
+"""A version that no key has."""
 
 
 def lease_seconds(duration: object) -> float:
@@ -102,38 +116,101 @@ class HeldLock(HeldLease):
             token than the previous holder. It also increases when the holder writes `key`.
     """
 
-    __slots__ = ("_created", "_store", "key", "token")
+    __slots__ = ("_created", "_root", "_root_key", "_store", "_tenure", "key", "token")
 
-    def __init__(self, store: Store, lease: HeldLease, key: str, token: int) -> None:
+    def __init__(self, store: Store, lease: HeldLease, seconds: float, key: str, token: int) -> None:
         super().__init__(lease.capability, lease.number)
         self._store = store
+        self._root, prefix = _root_of(store.capability)
+        self._root_key = prefix + key
+        self._tenure = Tenure(f"the lock {key!r}", lease.capability, seconds, self._is_held)
         self.key = key
         self.token = self._created = token
-
-    async def lost(self) -> None:
-        """Wait until the lock is no longer held, for example because its lease has expired."""
-        await _wait_while(self._store, self.key, self._owns)
 
     def _owns(self, item: Item | None) -> bool:
         return item is not None and (item.created, item.lease) == (self._created, self.number)
 
-    @contextlib.contextmanager
-    def _registered(self) -> Iterator[None]:
+    async def _is_held(self) -> bool:
+        return self._owns(await self._store.get(self.key))
+
+    @contextlib.asynccontextmanager
+    async def _block(self) -> AsyncIterator[None]:
         segment = _last_segment(self._store, self.key)
         _held_locks.setdefault(segment, []).append(self)
+        _enclosing_locks.set((*_enclosing_locks.get(), self))
         try:
-            yield
+            async with self._tenure.block():
+                try:
+                    yield
+                finally:  # also after an error, for the tasks that outlive the block
+                    await self._tenure.release()
         finally:
+            # Not `reset`, because another task may end the block, as for an async generator.
+            _enclosing_locks.set(tuple(each for each in _enclosing_locks.get() if each is not self))
             _held_locks[segment].remove(self)
             if not _held_locks[segment]:
                 del _held_locks[segment]
+            if self._tenure.state is not State.LOST:  # or its node may be the one that does not answer
+                with contextlib.suppress(WetwareError):  # the node retries in the background
+                    await LeaseClient(hook_of(self.capability)).end()
+
+    async def _version_in(self, root: Store) -> int | None:
+        """Return the version of this lock's key; None if it is released, or `root` cannot read that key."""
+        if self._tenure.state is State.RELEASED:
+            return None
+        self._tenure.raise_if_lost()
+        if hook_of(root.capability) is hook_of(self._root):
+            return self.token
+        try:
+            if (item := await root.get(self._root_key)) is not None and self._owns(item):
+                return item.version
+        except WetwareError as error:
+            if not is_refusal(error):
+                raise
+        # Either the lock is lost, or `root` is another store. The lock's handle can tell, on its own loop.
+        if asyncio.get_running_loop() is self._tenure.loop:
+            await self._tenure.check()
+        elif root.scope is not None and self._tenure.state is State.HELD:
+            raise LeaseLostError(
+                f"the lock {self.key!r} was lost, or is in another store: acquire it again, or write to that "
+                "store from the lock's event loop"
+            )
+        self._tenure.raise_if_lost()
+        return None
+
+    def _refuse_unless_released(self) -> None:
+        self._tenure.lose()
+        self._tenure.raise_if_lost()
+
+    @classmethod
+    async def _commit_fenced(
+        cls, root: Store, expect: Mapping[str, int], send: Callable[[Mapping[str, int]], Awaitable[Committed]]
+    ) -> Committed:
+        """Send a transaction that also compares the key of each enclosing lock. So the node enforces them."""
+        fences: dict[str, tuple[HeldLock, int]] = {}
+        for lock in _enclosing_locks.get():
+            if version := await cls._version_in(lock, root):
+                fences[lock._root_key] = lock, version  # noqa: SLF001 - this class's own
+        while True:
+            # If the caller expects another version of a lock's key, one of the two comparisons must fail.
+            versions = {key: v if expect.get(key, v) == v else _NO_VERSION for key, (_, v) in fences.items()}
+            if outcome := await send({**expect, **versions}):
+                return outcome
+            found, compared, fences = {item.key: item for item in outcome.found}, fences, {}
+            for key, (lock, _) in compared.items():
+                if cls._owns(lock, found.get(key)):  # its holder may have written it meanwhile
+                    fences[key] = lock, found[key].version
+                else:
+                    cls._refuse_unless_released(lock)
+            if fences == compared:
+                return outcome._replace(found=tuple(item for item in outcome.found if item.key in expect))
 
     @classmethod
     async def _find(cls, store: Store, key: str, expected: int | None) -> tuple[HeldLock, int] | None:
         """Return this program's lock on a key that is about to be written, and the key's version.
 
         Raises:
-            RemoteError: the lock was lost, and the write is unconditional.
+            LeaseLostError: the lock was lost, and the write is unconditional.
         """
         locks = tuple(_held_locks.get(_last_segment(store, key), ()))
         if not locks or expected == 0:
@@ -148,20 +225,20 @@ class HeldLock(HeldLease):
         return None
 
     async def _check_not_lost(self, full_key: str) -> None:
-        if _full_key(self._store, self.key) == full_key and not self._owns(await self._store.get(self.key)):
-            raise RemoteError(f"the lock {self.key!r} was lost: acquire it again before you write its key")
+        if _full_key(self._store, self.key) == full_key and asyncio.get_running_loop() is self._tenure.loop:
+            await self._tenure.check()
+            self._tenure.raise_if_lost()
 
 
-@contextlib.contextmanager
-def _tolerating_outage(lease: HeldLease, seconds: float) -> Iterator[None]:
-    """Keep a lease's connection open while its node is silent, because closing it would end the lease."""
-    connection = getattr(resolved(hook_of(lease.capability)), "connection", None)
-    outages: list[float] = [] if connection is None else connection.tolerated_outages
-    outages.append(seconds)
-    try:
-        yield
-    finally:
-        outages.remove(seconds)
+def _root_of(store: StoreClient) -> tuple[StoreClient, str]:
+    """Return the capability from which a writable one was narrowed, and the prefix between the two."""
+    hook = hook_of(store)
+    return _roots[hook] if hook is not None and hook in _roots else (store, "")
+
+
+def _is_internal(store: StoreClient) -> bool:
+    """Return whether a node's own records are written. Its tasks may have been started within any block."""
+    return bool(getattr(server_of(hook_of(store)), "is_internal", False))
 
 
 def _full_key(store: Store, key: str) -> str:
@@ -172,22 +249,10 @@ def _last_segment(store: Store, key: str) -> str:
     return _full_key(store, key).rpartition("/")[2]
 
 
-async def _wait_while(store: Store, key: str, condition: Callable[[Item], bool]) -> None:
-    """Wait while a key exists and its item meets a condition."""
-    while True:
-        state = await store.capability.get(keys=[key])
-        if not state.items or not condition(item_from_message(state.items[0])):
-            return
-        with contextlib.suppress(CompactedError):
-            await store.changes(key, state.revision)
-
-
 async def _wait_until_unlocked(store: Store, key: str) -> None:
     has_warned = False
-
-    def is_taken(item: Item) -> bool:
-        nonlocal has_warned
-        if not item.lease and not has_warned:
+    while (state := await store._repeat(lambda each: each.get(keys=[key]))).items:  # noqa: SLF001 - not for users
+        if not state.items[0].lease and not has_warned:
             import logging  # slow to import in a guest
 
             has_warned = True
@@ -196,23 +261,30 @@ async def _wait_until_unlocked(store: Store, key: str) -> None:
                 "lock another one",
                 key,
             )
-        return True
+        with contextlib.suppress(CompactedError):
+            await store.changes(key, state.revision)
 
-    await _wait_while(store, key, is_taken)
 
-
-async def _unlock(lease: HeldLease, key: str) -> None:
-    try:
-        await LeaseClient(hook_of(lease.capability)).end()
-    except WetwareError as error:  # the node retries in the background
-        if error.error_code == HOLDER_WAS_SILENT:
-            import logging  # slow to import in a guest
-
-            logging.getLogger("wetware.store").warning(
-                "the lock %r was lost before its block ended, because %s: run blocking code in a thread",
-                key,
-                error,
-            )
+async def _commit(
+    store: StoreClient,
+    prefix: str,
+    values: Mapping[str, bytes],
+    delete: Collection[str],
+    lease: HeldLease | None,
+    blobs: Collection[BlobCid | str],
+    expect: Mapping[str, int],
+) -> Committed:
+    """Send a transaction. The written keys get `prefix`, and the expected ones have it already."""
+    response = await store.commit(
+        transaction={
+            "expected": [{"key": key, "version": version} for key, version in expect.items()],
+            "puts": [{"key": prefix + key, "value": value} for key, value in values.items()],
+            "deletes": [prefix + key for key in delete],
+            "lease": 0 if lease is None else lease.number,
+            "blobs": [(BlobCid.parse(cid) if isinstance(cid, str) else cid).binary for cid in blobs],
+        }
+    )
+    return Committed(response.done, response.revision, tuple(map(item_from_message, response.found)))
 
 
 class Store:
@@ -230,17 +302,21 @@ class Store:
         self.scope = scope
         self.capability = StoreClient(hook_of(capability))
 
+    def _repeat(self, request: Callable[[StoreClient], Awaitable[T]]) -> Awaitable[T]:
+        """Make an idempotent request. A client's store repeats it on another node if necessary."""
+        return request(self.capability)
+
     # --- items
     async def get(self, key: str) -> Item | None:
         """Return the item of a key; None if the key does not exist."""
-        found = (await self.capability.get(keys=[key])).items
+        found = (await self._repeat(lambda store: store.get(keys=[key]))).items
         return item_from_message(found[0]) if found else None
 
     async def items(self, prefix: str = "") -> AsyncIterator[Item]:
         """Iterate over the items with `prefix`, in key order. They are fetched in pages of 1,000."""
         after, more = "", True
         while more:
-            page = await self.capability.list(prefix=prefix, after=after)
+            page = await self._repeat(lambda store: store.list(prefix=prefix, after=after))  # noqa: B023 - awaited here
             for found in page.items:
                 item = item_from_message(found)
                 after = item.key
@@ -290,7 +366,8 @@ class Store:
         Raises:
             LocalError: a key is invalid, or the write would take a lock's key off its lease.
             LimitError: the transaction is too large, or the store is full.
-            RemoteError: the lease has ended, the lock was lost, or this handle is read-only.
+            RemoteError: the lease has ended, or this handle is read-only.
+            LeaseLostError: this is called within the block of a lock that was lost.
             BrokenError: the store is unreachable, or the response was lost (`OutcomeUnknownError`). The keys
                 may have been written: check their versions.
         """
@@ -331,16 +408,15 @@ class Store:
         lease: HeldLease | None,
         blobs: Collection[BlobCid | str],
     ) -> Committed:
-        response = await self.capability.commit(
-            transaction={
-                "expected": [{"key": key, "version": version} for key, version in expect.items()],
-                "puts": [{"key": key, "value": value} for key, value in values.items()],
-                "deletes": list(delete),
-                "lease": 0 if lease is None else lease.number,
-                "blobs": [(BlobCid.parse(cid) if isinstance(cid, str) else cid).binary for cid in blobs],
-            }
+        if not _enclosing_locks.get() or _is_internal(_root_of(self.capability)[0]):
+            return await _commit(self.capability, "", values, delete, lease, blobs, expect)
+        root, prefix = _root_of(self.capability)  # a lock's key may be outside this handle's prefix
+        outcome = await HeldLock._commit_fenced(  # noqa: SLF001 - not for users
+            Store(root, scope=self.scope and ("", False)),
+            {prefix + key: version for key, version in expect.items()},
+            partial(_commit, root, prefix, values, delete, lease, blobs),
         )
-        return Committed(response.done, response.revision, tuple(map(item_from_message, response.found)))
+        return outcome._replace(found=tuple(it._replace(key=it.key[len(prefix) :]) for it in outcome.found))
 
     async def watch(self, prefix: str = "", since: int | None = None) -> AsyncGenerator[Event, None]:
         """Yield every change of the keys with `prefix`, oldest first.
@@ -366,7 +442,7 @@ class Store:
 
         Raises the same errors as `watch`.
         """
-        response = await self.capability.watch(prefix=prefix, since=since)
+        response = await self._repeat(lambda store: store.watch(prefix=prefix, since=since))
         if response.compacted:
             raise CompactedError(
                 f"the changes after version {since} were compacted: call `store.revision()`, read the items, "
@@ -376,7 +452,7 @@ class Store:
 
     async def revision(self) -> int:
         """Return the store's revision: the version of its last change."""
-        return (await self.capability.get(keys=())).revision
+        return (await self._repeat(lambda store: store.get(keys=()))).revision
 
     # --- leases
     @contextlib.asynccontextmanager
@@ -386,15 +462,24 @@ class Store:
         Args:
             seconds: how long the lease lasts while the holder's node is unreachable, from 1 s to a day. If
                 the holder itself dies, the lease ends immediately. Text such as `"2m"` is accepted too.
+
+        Raises:
+            LeaseLostError: the lease has ended early. The block is then cancelled, as by `asyncio.timeout`.
         """
         seconds = lease_seconds(seconds)
         async with self._granted_lease(seconds) as lease:
-            with _tolerating_outage(lease, seconds):
+            ask = partial(self._has_lease, lease)
+            async with Tenure(f"the lease {lease.number}", lease.capability, seconds, ask).block():
                 yield lease
+
+    async def _has_lease(self, lease: HeldLease) -> bool:
+        """Send an empty transaction, which the store refuses once its lease has ended."""
+        return (await self._repeat(lambda store: store.commit(transaction={"lease": lease.number}))).done
 
     @contextlib.asynccontextmanager
     async def _granted_lease(self, seconds: float) -> AsyncIterator[HeldLease]:
-        granted = await self.capability.lease(seconds=seconds)
+        # It can be repeated, because a lease that nobody receives ends.
+        granted = await self._repeat(lambda store: store.lease(seconds=seconds))
         lease = HeldLease(granted.lease, granted.number)
         try:
             yield lease
@@ -407,25 +492,26 @@ class Store:
     ) -> AsyncIterator[HeldLock]:
         """Wait for a cluster-wide lock, and hold it for an `async with` block.
 
-        The lock is neither reentrant nor fair.
+        The lock is neither reentrant nor fair. Once it is lost, the store refuses the writes of the block,
+        and of the tasks that were started in it.
 
         Args:
             key: the key that exists while the lock is held.
             value: its value, such as the holder's address.
             seconds: as for `lease`.
+
+        Raises:
+            LeaseLostError: the lock was lost. The block is then cancelled, as by `asyncio.timeout`.
         """
         seconds = lease_seconds(seconds)
         while True:
             await _wait_until_unlocked(self, key)
             async with self._granted_lease(seconds) as lease:
                 if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
-                    try:
-                        # Not the lease's number: leases can be granted in another order than the lock.
-                        lock = HeldLock(self, lease, key, won.revision)
-                        with lock._registered(), _tolerating_outage(lease, seconds):  # noqa: SLF001 - not for users
-                            yield lock
-                    finally:
-                        await _unlock(lease, key)
+                    # Not the lease's number: leases can be granted in another order than the lock.
+                    lock = HeldLock(self, lease, seconds, key, won.revision)
+                    async with lock._block():  # noqa: SLF001 - not for users
+                        yield lock
                     return
 
     # --- restricted handles
@@ -437,6 +523,9 @@ class Store:
         scope = self.scope and (self.scope[0] + prefix, self.scope[1] or read_only)
         narrowed = self.capability.narrow(prefix=prefix, read_only=read_only).store
         record_narrowing(self.capability, narrowed, prefix, read_only=read_only)
+        if not read_only and (hook := hook_of(narrowed)) is not None:
+            root, outer = _root_of(self.capability)
+            _roots[hook] = root, outer + prefix
         return Store(narrowed, scope=scope)
 
 

@@ -16,7 +16,8 @@ import secrets
 from typing import TYPE_CHECKING
 
 from wetware.cli.render import note
-from wetware.errors import LimitError
+from wetware.errors import BrokenError, LimitError
+from wetware.kv.tenure import LeaseLostError
 from wetware.work.ownership import OWNERSHIP_PREFIX
 
 if TYPE_CHECKING:
@@ -43,10 +44,18 @@ class Turns:
         """Wait until no other deployment changes the application, and keep others waiting."""
         if await self._call(lambda store: store.get(self._lock)):
             note(f"waiting for another `ww apply` of {self._application!r}")
-        async with contextlib.AsyncExitStack() as held:
-            with contextlib.suppress(LimitError):  # a full store must not prevent the pruning that frees it
-                await self._call(lambda store: held.enter_async_context(store.lock(self._lock)))
-            yield
+        try:
+            async with contextlib.AsyncExitStack() as held:
+                with contextlib.suppress(
+                    LimitError
+                ):  # a full store must not prevent the pruning that frees it
+                    await self._call(lambda store: held.enter_async_context(store.lock(self._lock)))
+                yield
+        except LeaseLostError as error:
+            raise BrokenError(
+                f"this deployment has lost its lock on {self._application!r}, and may be incomplete: "
+                "run `ww apply` again"
+            ) from error
 
     async def announce(self, *, will_prune: bool) -> None:
         """Become the latest deployment, which stops earlier ones from pruning."""

@@ -111,7 +111,7 @@ _GUEST_SOURCE_PATHS: Final = (
     "pool/core/child_history.py",
     *("process/__init__.py", "process/reasons.py", "process/call_stacks.py"),
     *("cluster/__init__.py", "cluster/core/__init__.py", "cluster/core/load.py"),
-    *("kv/__init__.py", "kv/client.py", "kv/granted_stores.py"),
+    *("kv/__init__.py", "kv/client.py", "kv/granted_stores.py", "kv/tenure.py"),
     *("kv/core/__init__.py", "kv/core/transaction.py"),
     *("services/blobs/core/__init__.py", "services/blobs/core/blob_cid.py"),
 )

@@ -1,0 +1,157 @@
+"""Runs the `async with` block of a lease or a lock, and cancels it once that is lost.
+
+The holder asks the store regularly. A watch would not do: a lease need not have a key, and a watch on a node
+that is cut off is as silent as one whose key has not changed.
+
+Invariants:
+
+1. A block ends normally only if the store has confirmed, after its last statement, that it is still held.
+2. Time is counted in ticks, so that a blocked event loop is not mistaken for a store that does not answer.
+
+Tests: `tests/kv/test_locks.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.client_silence import NAMES_END_SECONDS
+from wetware.capnp.client import hook_of, resolved
+from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError, WetwareError
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable
+
+    from wetware.capnp.client import Client
+
+__all__ = ["LeaseLostError", "State", "Tenure", "is_refusal"]
+
+CHECK_SECONDS: Final = 1.0
+MIN_UNCONFIRMED_SECONDS: Final = 5.0
+"""The shortest silence of the store that counts as a loss. It exceeds an election, which ends no lease."""
+_ENDED: Final = f"it was deleted, its node was lost, or this program was blocked for {NAMES_END_SECONDS:g} s"
+
+
+class LeaseLostError(BrokenError, RemoteError):
+    """A lease or a lock was lost before its block ended. A write that raises this has not been applied."""
+
+    error_code = "lease-lost"
+
+
+class State(Enum):
+    """What a holder knows. Only `HELD` changes."""
+
+    HELD = auto()
+    LOST = auto()
+    RELEASED = auto()
+    """It was held until the end of its block."""
+
+
+def is_refusal(error: WetwareError) -> bool:
+    """Return whether the store has answered with this error, and would do so again."""
+    return not isinstance(error, BrokenError | ClosedError | LimitError)
+
+
+class Tenure:
+    """The time for which a block holds a lease.
+
+    Args:
+        name: what is held, for messages.
+        lease: the lease's capability.
+        seconds: the lease's duration.
+        ask: returns whether it is still held. A refusal means that it is not.
+    """
+
+    def __init__(self, name: str, lease: Client, seconds: float, ask: Callable[[], Awaitable[bool]]) -> None:
+        self.state = State.HELD
+        self.loop = asyncio.get_running_loop()
+        self._name = name
+        self._seconds = seconds
+        self._ask = ask
+        self._connection = getattr(resolved(hook_of(lease)), "connection", None)
+        self._cause = ""
+        self._unconfirmed_seconds = 0.0
+        self._block: asyncio.Timeout | None = None
+        self._asking: asyncio.Task[None] | None = None
+        self._timer: asyncio.TimerHandle
+
+    @contextlib.asynccontextmanager
+    async def block(self) -> AsyncIterator[None]:
+        """Cancel the block at a loss, as `asyncio.timeout` does, and raise `LeaseLostError` from it."""
+        # Closing the connection to a silent node would end the lease.
+        outages: list[float] = [] if self._connection is None else self._connection.tolerated_outages
+        block = asyncio.timeout(None)
+        try:
+            outages.append(self._seconds)
+            self._timer = self.loop.call_later(CHECK_SECONDS, self._tick)
+            async with block as self._block:
+                yield
+                await self.release()
+        except TimeoutError:
+            if not block.expired():
+                raise
+        finally:
+            self._block = None
+            self._timer.cancel()
+            if self._asking is not None:
+                self._asking.cancel()
+            outages.remove(self._seconds)
+        self.raise_if_lost()
+
+    async def release(self) -> None:
+        """Record the end of the block, and whether the store confirms that it was not lost before."""
+        try:
+            await self.check()
+        except WetwareError as error:
+            self.lose(f"the store cannot confirm it ({error})")
+        if self.state is State.HELD:
+            self.state = State.RELEASED
+
+    async def check(self) -> None:
+        """Ask the store, and record a loss. Raises the error of a request that got no answer."""
+        self._check_connection()
+        if self.state is State.HELD:
+            try:
+                if not await self._ask():
+                    self.lose()
+            except WetwareError as error:
+                if not is_refusal(error):
+                    raise
+                self.lose(str(error))
+            self._unconfirmed_seconds = 0.0
+
+    def lose(self, cause: str = _ENDED) -> None:
+        """Record a loss, and cancel the block. Any thread may call this."""
+        if self.state is State.HELD:
+            self._cause, self.state = cause, State.LOST
+            with contextlib.suppress(RuntimeError):  # a thread has outlived the loop
+                self.loop.call_soon_threadsafe(self._cancel_block)
+
+    def raise_if_lost(self) -> None:
+        """Raise `LeaseLostError` if a loss is known."""
+        if self.state is State.LOST:
+            raise LeaseLostError(f"{self._name} was lost: {self._cause}; acquire it again")
+
+    def _cancel_block(self) -> None:
+        if self._block is not None:
+            self._block.reschedule(0)
+
+    def _check_connection(self) -> None:
+        if self._connection is not None and self._connection.error is not None:
+            self.lose(str(self._connection.error))
+
+    def _tick(self) -> None:
+        self._timer = self.loop.call_later(CHECK_SECONDS, self._tick)
+        self._check_connection()  # also here, because a request may be waiting for another node
+        self._unconfirmed_seconds += CHECK_SECONDS
+        if self._unconfirmed_seconds > (limit := max(self._seconds, MIN_UNCONFIRMED_SECONDS)):
+            self.lose(f"the store has not confirmed it for {limit:g} s")
+        elif self._asking is None or self._asking.done():
+            self._asking = self.loop.create_task(self._check_quietly(), name=f"check {self._name}")
+
+    async def _check_quietly(self) -> None:
+        with contextlib.suppress(WetwareError):  # the next tick asks again
+            await self.check()
