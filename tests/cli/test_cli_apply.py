@@ -23,7 +23,7 @@ from wetware.cli.apply.deployment import Deployment
 from wetware.cli.apply.turns import Turns
 from wetware.client.remote import RemoteNode
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import RemoteError
+from wetware.errors import BrokenError, RemoteError
 from wetware.kv.client import Store
 from wetware.work.access import ClientAccess
 
@@ -493,6 +493,17 @@ async def test_deployments_take_turns_and_an_overtaken_one_may_not_prune(client,
         assert not task.done()
     await task
     assert not await first.finish()
+    assert await records(client) == []
+
+
+@pytest.mark.slow
+async def test_deployment_that_has_lost_its_turn_writes_nothing_and_says_so(client):
+    turns, work = Turns(ClientAccess(client), "shop"), (await client.reached()).work
+    with pytest.raises(BrokenError, match=r"lost its lock on 'shop'.*run `ww apply` again"):  # noqa: PT012 - the block raises
+        async with turns.turn():
+            [lock] = [item.key async for item in work.items()]
+            await work.delete(lock)
+            await turns.announce(will_prune=True)
     assert await records(client) == []
 
 

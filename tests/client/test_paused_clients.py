@@ -27,6 +27,7 @@ from wetware.cluster.net.account_login import log_in
 from wetware.cluster.net.dialer import dial
 from wetware.cluster.net.tls import Tls
 from wetware.errors import BrokenError, NodeLostError, OutcomeUnknownError, RemoteError
+from wetware.kv import LeaseLostError
 from wetware.process.reasons import NodeLost
 
 pytestmark = pytest.mark.timeout(400)
@@ -171,7 +172,8 @@ async def test_blocked_client_keeps_its_process_and_its_connection(program):
 async def test_replies_that_a_blocked_client_does_not_read_end_nothing_but_its_lock(cluster, program):
     other = await cluster.login("bob")
     await other.store.put("large", bytes(900_000))
-    await program.enter(program.node.store.lock("lock"))
+    locking = program.node.store.lock("lock")
+    await program.start(locking.__aenter__)
     calls = []
     async with program.blocked(lambda: calls.extend(request_large_replies(program))):
         await until(lambda: unsent_bytes(program))
@@ -179,6 +181,8 @@ async def test_replies_that_a_blocked_client_does_not_read_end_nothing_but_its_l
         await until(lambda: other.store.get("lock"), lambda item: item is None)
     replies = await program.start(lambda: asyncio.gather(*calls))
     assert [len(each.items[0].value) for each in replies] == [900_000] * 40
+    with pytest.raises(LeaseLostError):
+        await program.start(lambda: locking.__aexit__(None, None, None))
 
 
 @pytest.mark.slow
@@ -235,7 +239,7 @@ async def test_actor_waits_for_a_blocked_client_with_its_callback_and_its_output
 # --- what it loses
 @pytest.mark.guarantee("silent-clients")
 @pytest.mark.parametrize("cluster", [1, pytest.param(2, marks=pytest.mark.slow)], indirect=True)
-async def test_blocked_client_loses_its_lock_after_30_seconds_and_can_take_it_again(cluster, program, caplog):
+async def test_blocked_client_loses_its_lock_after_30_seconds_and_can_take_it_again(cluster, program):
     """With two nodes, the lock is taken through a dialled session."""
     node = await program.start(lambda: program.node.dial(cluster.clusters[-1].me)) or program.node
     other = await cluster.login("bob")
@@ -247,11 +251,10 @@ async def test_blocked_client_loses_its_lock_after_30_seconds_and_can_take_it_ag
         await run_checks(program.at_node, NAMES_END_SECONDS)
         async with other.store.lock("lock"):
             pass
-    await program.start(lock.lost)
     with pytest.raises(RemoteError, match="has ended"):
         await program.start(lambda: node.store.put("key", b"", lease=lock))
-    await program.start(lambda: locking.__aexit__(None, None, None))
-    assert "the lock 'lock' was lost before its block ended, because the client" in caplog.text
+    with pytest.raises(LeaseLostError, match=r"the lock 'lock' was lost: .* blocked for 30 s"):
+        await program.start(lambda: locking.__aexit__(None, None, None))
     assert (await program.enter(node.store.lock("lock"))).token > lock.token
 
 

@@ -1,13 +1,53 @@
-"""`Store.lock`: mutual exclusion and fencing tokens, on each engine."""
+"""Locks and leases: mutual exclusion, fencing, and what a loss does to a block, on each engine."""
+
+# ruff: noqa: PT012 - it is a whole `async with` block that raises
 
 import asyncio
+import contextlib
+import contextvars
+import random
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from simulated_store import SimulatedStore
+from tenant_cluster import TENANT, tenant_cluster
+from virtual_time import in_virtual_time, skip_ahead
 
-from wetware import Node
+from wetware import BlockingClient, Node
+from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
-from wetware.kv import Store
+from wetware.kv import LeaseLostError, Store, tenure
+from wetware.kv.server import StoreService
+from wetware.schema.store_capnp import Store as StoreClient
+
+HOLDINGS = pytest.mark.parametrize(
+    "hold", [lambda store, **how: store.lock("leader", **how), Store.lease], ids=["lock", "lease"]
+)
+
+
+def simulated():
+    """Return a new engine, its service, and a handle."""
+    engine = SimulatedStore(random.Random(0), trouble=0)
+    service = StoreService(lambda: engine)
+    return engine, service, Store(service.handle())
+
+
+async def keys(store):
+    return [item.key async for item in store.items()]
+
+
+@contextlib.asynccontextmanager
+async def held_for_a_task(store, key, work):
+    """Hold a lock, and yield it with a function that lets a task of its block do `work`, and returns that."""
+    may_work = asyncio.Event()
+
+    async def later():
+        await may_work.wait()
+        return await work()
+
+    async with store.lock(key) as lock:
+        task = asyncio.create_task(later())
+        yield lock, lambda: may_work.set() or task
 
 
 @pytest.mark.slow
@@ -25,16 +65,273 @@ async def test_lock_is_mutually_exclusive_and_fencing_tokens_increase(store):
     assert await store.get("leader") is None
 
 
-async def test_holder_of_a_lost_lock_is_notified_and_cannot_write_with_its_old_token(store):
-    async with store.lock("leader") as first:
-        lost = asyncio.create_task(first.lost())
-        assert await store.commit(expect={first.key: first.token}, put={"a": "1"})
-        assert not lost.done()
-        await store.delete("leader")
-        await lost
-        async with store.lock("leader") as second:
-            assert second.token > first.token
-            assert not await store.commit(expect={first.key: first.token}, put={"a": "2"})
+@HOLDINGS
+async def test_block_is_cancelled_and_raises_once_its_lease_has_ended(store, engine, hold, monkeypatch):
+    monkeypatch.setattr(tenure, "CHECK_SECONDS", 0.01)
+    with pytest.raises(LeaseLostError, match="was lost"):
+        async with hold(store) as held:
+            await engine.revoke_leases([held.number])
+            await asyncio.Event().wait()
+    assert not asyncio.current_task().cancelling()
+    await store.put("after", "the block")
+
+
+@HOLDINGS
+async def test_block_raises_at_its_end_if_it_has_not_noticed_the_loss(store, engine, hold):
+    with pytest.raises(LeaseLostError, match="was lost"):
+        async with hold(store) as held:
+            await engine.revoke_leases([held.number])
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_block_that_swallows_its_cancellation_still_raises(hold):
+    engine, _, store = simulated()
+    with pytest.raises(LeaseLostError):
+        async with hold(store) as held:
+            await engine.revoke_leases([held.number])
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.sleep(2 * tenure.CHECK_SECONDS)
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_block_keeps_its_own_errors_timeouts_and_cancellations(hold):
+    engine, _, store = simulated()
+    with pytest.raises(TimeoutError, match="own"):
+        async with hold(store):
+            raise TimeoutError("own")
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(100), hold(store):
+            await asyncio.Event().wait()
+    await asyncio.sleep(1)
+    assert not engine.leases
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_block_outlasts_a_short_outage_and_is_cancelled_by_one_of_its_seconds(hold):
+    engine, _, store = simulated()
+    loop = asyncio.get_running_loop()
+    with pytest.raises(LeaseLostError, match="has not confirmed it for 30 s"):
+        async with hold(store, seconds=30):
+            engine.cut = True
+            await asyncio.sleep(25)
+            engine.cut = False
+            await asyncio.sleep(100)
+            engine.cut, cut_at = True, loop.time()
+            await asyncio.Event().wait()
+    assert 29 <= loop.time() - cut_at <= 31
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_block_raises_if_the_store_cannot_confirm_it_at_its_end(hold):
+    engine, _, store = simulated()
+    with pytest.raises(LeaseLostError, match="cannot confirm it"):
+        async with hold(store):
+            engine.cut = True
+
+
+@HOLDINGS
+async def test_blocked_event_loop_does_not_count_as_an_outage(hold, monkeypatch):
+    async with hold(store := simulated()[2], seconds=1) as held:
+        skip_ahead(monkeypatch, 20)
+        await store.put("a", "1", lease=held)
+        assert await store.get("a")
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_block_is_cancelled_when_its_connection_ends(hold):
+    async with Vat(simulated()[1].handle()) as theirs, Vat() as mine:
+        connection, _ = mine.connect_memory(theirs)
+        with pytest.raises(LeaseLostError):
+            async with hold(Store(connection.bootstrap(StoreClient)), seconds=1000):
+                connection.kill()
+                await asyncio.sleep(2 * tenure.CHECK_SECONDS)
+                pytest.fail("the block has continued")
+
+
+WRITES = {
+    "put": lambda store, _service: store.put("app/plan", "stale"),
+    "delete": lambda store, _service: store.delete("app/plan"),
+    "commit": lambda store, _service: store.commit(expect={"absent": 0}, put={"app/plan": "stale"}),
+    "the lock's key": lambda store, _service: store.put("locks/leader", "stale"),
+    "the lock's deletion": lambda store, _service: store.delete("locks/leader"),
+    "narrowed": lambda store, _service: store.narrowed("ap").narrowed("p/").put("plan", "stale"),
+    "another handle": lambda _store, service: Store(service.handle()).put("app/plan", "stale"),
+    "granted prefix": lambda _store, service: Store(service.handle().narrowed("app/")).put("plan", "stale"),
+    "with a quota": lambda _store, service: Store(service.handle("ada", {"": 999})).put("app/plan", "stale"),
+}
+
+
+@pytest.mark.parametrize("write", WRITES)
+async def test_write_of_a_former_holder_is_refused(store, service, engine, write):
+    await store.put("app/plan", "kept")
+    with pytest.raises(LeaseLostError):
+        async with held_for_a_task(
+            store.narrowed("locks/"), "leader", lambda: WRITES[write](store, service)
+        ) as (
+            lock,
+            work,
+        ):
+            await engine.revoke_leases([lock.number])
+            await store.capability.commit(transaction={"puts": [{"key": "locks/leader", "value": b"next"}]})
+            writing = work()
+            await asyncio.wait([writing])
+    with pytest.raises(LeaseLostError, match="the lock 'leader' was lost"):
+        await writing
+    assert [item.value async for item in store.items()] == [b"kept", b"next"]
+
+
+@pytest.mark.parametrize("handle", ["own", "narrowed", "another"])
+@in_virtual_time
+async def test_store_refuses_a_write_whose_lock_is_lost_while_it_is_on_its_way(handle):
+    engine, service, store = simulated()
+    commit = engine.commit
+
+    async def late_commit(transaction):
+        await engine.revoke_leases([lock.number])
+        return await commit(transaction)
+
+    through = {"own": store, "narrowed": store.narrowed("app/"), "another": Store(service.handle())}[handle]
+    with pytest.raises(LeaseLostError):
+        async with store.lock("leader") as lock:
+            engine.commit = late_commit
+            await through.put("plan", "stale")
+    assert await keys(store) == []
+
+
+@pytest.mark.parametrize("expected", ["absent", "the next holder's"])
+@in_virtual_time
+async def test_former_holder_cannot_replace_the_comparison_of_its_lock(expected):
+    engine, _, store = simulated()
+    with pytest.raises(LeaseLostError):
+        async with store.lock("leader") as lock:
+            await engine.revoke_leases([lock.number])
+            puts = [] if expected == "absent" else [{"key": "leader", "value": b"next"}]
+            taken = await store.capability.commit(transaction={"puts": puts})
+            await store.commit(expect={"leader": taken.revision if puts else 0}, put={"plan": "stale"})
+    assert await store.get("plan") is None
+
+
+async def test_comparisons_within_a_block_have_their_usual_outcomes(store):
+    app = store.narrowed("app/")
+    version = await app.put("plan", "a")
+    async with store.lock("leader") as lock:
+        assert (await app.commit(expect={"plan": 0}, put={"plan": "b"})).found == (await app.get("plan"),)
+        assert await app.commit(expect={"plan": version}, put={"plan": "b"})
+        assert await store.commit(expect={lock.key: lock.token}, put={"other": "b"})
+        assert (await store.commit(expect={lock.key: 0}, put={"no": ""})).found == (
+            await store.get("leader"),
+        )
+        with pytest.raises(RemoteError, match="may not write"):
+            await store.narrowed("app/", read_only=True).narrowed("a").put("no", "")
+    assert await keys(store) == ["app/plan", "other"]
+
+
+@in_virtual_time
+async def test_concurrent_writes_of_a_block_succeed_while_it_writes_its_own_key():
+    _, _, store = simulated()
+    async with store.lock("leader") as lock:
+        await asyncio.gather(*(store.put(key, "x") for n in range(5) for key in (lock.key, f"key{n}")))
+    assert await keys(store) == [f"key{n}" for n in range(5)]
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+@pytest.mark.parametrize("fails", [False, True])
+@in_virtual_time
+async def test_task_that_outlives_its_block_may_write_unless_the_lock_was_lost(is_lost, fails):
+    engine, _, store = simulated()
+    with contextlib.suppress(KeyError, LeaseLostError):
+        async with held_for_a_task(store, "leader", lambda: store.put("plan", "late")) as (lock, work):
+            if is_lost:
+                await engine.revoke_leases([lock.number])
+            if fails:
+                raise KeyError
+    [outcome] = await asyncio.gather(work(), return_exceptions=True)
+    assert (isinstance(outcome, LeaseLostError), await keys(store)) == (is_lost, [] if is_lost else ["plan"])
+
+
+@in_virtual_time
+async def test_task_of_a_block_can_take_the_lock_after_it():
+    async def follow():
+        async with store.lock("leader"):
+            return await store.put("plan", "second")
+
+    _, _, store = simulated()
+    async with store.lock("leader"):
+        following = asyncio.create_task(follow())
+        await asyncio.sleep(1)
+    assert await following
+
+
+@in_virtual_time
+async def test_loss_restricts_neither_other_tasks_nor_the_records_of_an_embedded_node():
+    engine, service, store = simulated()
+    records, is_lost = Store(service.internal_handle("work/")).narrowed("ada/"), asyncio.Event()
+
+    async def unrelated():
+        await is_lost.wait()
+        return await store.put("other", "x")
+
+    other = asyncio.create_task(unrelated())
+    with pytest.raises(LeaseLostError):
+        async with held_for_a_task(store, "leader", lambda: records.put("job", "x")) as (lock, work):
+            await engine.revoke_leases([lock.number])
+    is_lost.set()
+    assert all(await asyncio.gather(other, work()))
+
+
+@pytest.mark.parametrize("lost", ["outer", "inner"])
+@in_virtual_time
+async def test_write_needs_each_enclosing_lock(lost):
+    engine, _, store = simulated()
+    with contextlib.suppress(LeaseLostError):
+        async with store.lock("outer") as outer:
+            with pytest.raises(LeaseLostError, match=lost):
+                async with store.lock("inner") as inner:
+                    await store.put("both", "x")
+                    await engine.revoke_leases([(outer if lost == "outer" else inner).number])
+                    await store.put("stale", "x")
+            await store.put("only outer", "x")
+    await asyncio.sleep(1)
+    assert await keys(store) == ["both"] + ["only outer"] * (lost == "inner")
+
+
+@in_virtual_time
+async def test_block_writes_to_another_store_until_its_lock_is_lost():
+    (engine, _, store), (_, _, other) = simulated(), simulated()
+    await other.put("leader", "unrelated")
+    with pytest.raises(LeaseLostError):
+        async with store.lock("leader") as lock, other.lock("second"):
+            await other.put("held", "x")
+            await store.put("held", "x")
+            await engine.revoke_leases([lock.number])
+            await other.put("stale", "x")
+    assert (await keys(store), await keys(other)) == (["held"], ["held", "leader"])
+
+
+@pytest.mark.slow
+async def test_blocking_client_in_a_thread_of_the_block_is_refused_too(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        store, engine = (await cluster.login("ada")).store, cluster.nodes[0].features.kv.store
+        how = {"runtime": cluster.place.runtime, "key": cluster.keys["ada"]}
+        blocking = BlockingClient([cluster.clusters[0].address], **how)
+        try:
+            with pytest.raises(LeaseLostError):
+                async with held_for_a_task(
+                    store, "leader", lambda: asyncio.to_thread(blocking.store.put, "plan", "stale")
+                ) as (lock, work):
+                    await asyncio.to_thread(blocking.store.put, "plan", "held")
+                    await engine.revoke_leases([lock.number])
+                    await asyncio.wait([work()])
+            with pytest.raises(LeaseLostError):
+                await work()
+        finally:
+            await asyncio.to_thread(blocking.close)
+        assert (await store.get("plan")).value == b"held"
 
 
 async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monkeypatch):
@@ -54,7 +351,6 @@ async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monk
 
 async def test_key_that_its_holder_writes_through_any_handle_stays_on_the_lease(store, service):
     async with store.lock("app/leader", seconds="1m") as lock:
-        lost = asyncio.create_task(lock.lost())
         assert await store.commit(expect={lock.key: lock.token}, put={lock.key: "a"})
         await asyncio.gather(
             Store(service.handle()).put(lock.key, "b"), store.narrowed("app/").put("leader", "c")
@@ -66,17 +362,17 @@ async def test_key_that_its_holder_writes_through_any_handle_stays_on_the_lease(
         await store.put("other/leader", "plain")
         item = await store.get(lock.key)
         assert (item.value, item.version, item.lease) == (b"d", lock.token, lock.number)
-        assert not lost.done()
-    await lost
     assert [item.key async for item in store.items()] == ["other/leader"]
 
 
-async def test_holder_of_a_lost_lock_cannot_write_its_key(store, engine):
-    async with store.lock("leader") as lock:
-        await engine.revoke_leases([lock.number])
-        assert not await store.commit(expect={lock.key: lock.token}, put={lock.key: "a"})
-        with pytest.raises(RemoteError, match="was lost"):
-            await store.put("leader", "a")
+async def test_program_cannot_write_the_key_of_its_lost_lock_from_outside_the_block(store, engine):
+    with pytest.raises(LeaseLostError):
+        async with store.lock("leader") as lock:
+            await engine.revoke_leases([lock.number])
+            writing = asyncio.create_task(store.put("leader", "a"), context=contextvars.Context())
+            await asyncio.wait([writing])
+    with pytest.raises(LeaseLostError):
+        await writing
     assert await store.get("leader") is None
 
 
@@ -102,8 +398,24 @@ GUEST = """
 from wetware.guest import connect
 
 async with connect() as host, host.store.lock("leader") as lock:
-    assert await host.store.commit(expect={lock.key: lock.token}, put={"plan": "b"})
+    await host.store.put("plan", "b")
 lock.token
+"""
+LOSING_GUEST = """
+import asyncio
+from wetware.guest import connect
+from wetware.kv import LeaseLostError
+
+outcomes = []
+async with connect() as host:
+    for step in lambda: host.store.narrowed("app/").put("plan", "stale"), asyncio.Event().wait:
+        try:
+            async with host.store.lock("leader"):
+                await host.store.delete("leader")
+                await step()
+        except LeaseLostError:
+            outcomes.append("lost")
+outcomes
 """
 
 
@@ -119,3 +431,9 @@ class TestGuests:
             assert result.ok, result.stderr
             assert lock.token < result.value < (await node.store.get("plan")).version
             assert await node.store.get("leader") is None
+
+    @pytest.mark.slow
+    async def test_guest_that_has_lost_its_lock_is_refused_and_cancelled(self, tmp_path):
+        async with Node(data=tmp_path) as node:
+            result = await node.run(LOSING_GUEST, capabilities={"store": node.store})
+            assert (result.value, await keys(node.store)) == (["lost", "lost"], []), result.stderr

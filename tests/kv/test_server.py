@@ -8,7 +8,7 @@ import pytest
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.policy import Grant
 from wetware.errors import BrokenError, LimitError, RemoteError
-from wetware.kv import Store, server
+from wetware.kv import LeaseLostError, Store, server
 from wetware.kv.server import StoreService
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.schema.store_capnp import Store as StoreClient
@@ -106,7 +106,9 @@ async def test_lease_ends_when_its_holder_releases_it_or_disconnects(service, st
 async def test_revoking_an_account_ends_its_leases_and_handles(service, store):
     revoked = Store(service.handle("ada"))
     other = Store(service.handle("bert"))
-    async with revoked.lease(1000) as lease, other.lease(1000) as kept:
+    holding = revoked.lease(1000)
+    async with other.lease(1000) as kept:
+        lease = await holding.__aenter__()
         version = await revoked.put("a", "x", lease=lease)
         await other.put("b", "x", lease=kept)
         service.revoke("ada", "ada has left")
@@ -114,6 +116,8 @@ async def test_revoking_an_account_ends_its_leases_and_handles(service, store):
         for call in (revoked.get("a"), revoked.put("a", "x"), revoked.narrowed("b").get("c")):
             with pytest.raises(RemoteError, match="ada has left"):
                 await call
+        with pytest.raises(LeaseLostError, match="ada has left"):
+            await holding.__aexit__(None, None, None)
         assert await keys(store) == ["b"]
 
 
