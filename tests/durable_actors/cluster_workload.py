@@ -72,10 +72,11 @@ class ThreeNodes:
         )
 
     def check_logs(self):
-        """End the nodes, none of which may have logged a traceback."""
+        """End the nodes, none of which may have logged a traceback or an internal error."""
         self.fleet.close()
         for node in self.fleet.nodes:
             assert b"Traceback" not in node.errors, node.errors.decode()
+            assert b"internal error" not in node.errors, node.errors.decode()
 
 
 async def _can_write(client):

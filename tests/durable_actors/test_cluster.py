@@ -17,10 +17,12 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
+from wetware.kv import LeaseLostError
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800), NEEDS_PYTHON_GUESTS]
 
 NO_NETWORK = unavailable_reason()
+NO_FIREWALL = unavailable_reason(routers=True)
 NEEDS_ETCD = pytest.mark.skipif(not HAS_ETCD, reason="etcd or aetcd is not installed")
 NIGHTLY = pytest.mark.nightly
 SMALL_STORE = "from wetware.kv.core import keyspace; keyspace.MAX_STORE_BYTES = 4 << 20"
@@ -216,6 +218,34 @@ async def test_history_is_linearizable_while_nodes_are_partitioned(fleet, hosts,
                 await workload.progress(*others(number))
                 hosts[number].mend()
                 await workload.progress()
+
+
+@pytest.mark.skipif(bool(NO_FIREWALL), reason=NO_FIREWALL)
+async def test_client_of_a_node_that_is_cut_off_from_the_others_continues_there(fleet, hosts):
+    async def hold():
+        async with client.store.lock("lock", seconds=5):
+            is_held.set()
+            await asyncio.Event().wait()
+
+    with hosts[3].entered():
+        async with cluster(fleet, hosts=hosts) as (nodes, [client, other, _]):
+            account, is_held = client.actors[Account]["a"], asyncio.Event()
+            await account.write("before")
+            holding = asyncio.create_task(hold())
+            await is_held.wait()
+            stream, watch = account.events(after=0), client.store.watch("plan", await client.store.revision())
+            assert (await anext(stream))[1] == "before"
+            following = asyncio.gather(anext(stream), anext(watch))
+            with hosts[0].parted_from(hosts[1], hosts[2]):
+                assert await account.write("during") == "before"
+                async with other.store.lock("lock"):
+                    await other.store.put("plan", "b")
+                event, change = await following
+                assert (event[1], change.value) == ("during", b"b")
+                assert str(client.node) != nodes.running[0].peer
+                with pytest.raises(LeaseLostError):
+                    await holding
+            await asyncio.gather(stream.aclose(), watch.aclose())
 
 
 async def fill(store):

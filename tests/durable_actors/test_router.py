@@ -1,13 +1,16 @@
 """The bounds of `durable_actors/node/router.py`."""
 
 import asyncio
+import gc
 from types import SimpleNamespace
 
+import pytest
 from virtual_time import in_virtual_time
 
+from wetware.cluster.net.dialer import UnreachableError
 from wetware.durable_actors.core.records import ClassKeys
 from wetware.durable_actors.core.routing import Routes
-from wetware.durable_actors.core.turn import Request
+from wetware.durable_actors.core.turn import Request, Status
 from wetware.durable_actors.node.router import MAX_FORWARDED_PER_ACCOUNT, Router
 from wetware.work.core.replicas import ReadyReplica
 
@@ -67,3 +70,25 @@ async def test_call_does_not_overtake_those_that_are_still_reaching_the_owner():
     await asyncio.gather(send(0, 0), send(1, 0.5), send(2, 2))
     router.close()
     assert arrived == [0, 1, 2]
+
+
+@pytest.mark.parametrize("unreachable_after", [0.25, 5])
+@in_virtual_time
+async def test_owner_that_is_lost_while_it_is_being_reached_is_no_internal_error(unreachable_after):
+    async def reach(_peer, _account):
+        await asyncio.sleep(unreachable_after)
+        raise UnreachableError("the node is gone")
+
+    unhandled, loop = [], asyncio.get_running_loop()
+    loop.set_exception_handler(lambda _loop, context: unhandled.append(context))
+    router = Router("me", reach)
+    router.holds_lease = lambda _number: loop.time() < 0.1
+    host = SimpleNamespace(routes=Routes(), keys=ClassKeys("ada", "Cart"))
+    host.routes.update([ReadyReplica(0, "other", 1, 1)], 0.0)
+    responses = await asyncio.gather(
+        *(router.send(host, Request("Cart", key, "add", b"", "")) for key in "ab")
+    )
+    await asyncio.sleep(10)
+    router.close()
+    gc.collect()
+    assert ([each.status for each in responses], unhandled) == ([Status.NOT_RUN] * 2, [])

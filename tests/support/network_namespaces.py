@@ -99,6 +99,17 @@ class Host:
         chain = f"add chain ip test {hook} {{ type {kind} hook {hook} priority 0; }}"
         ip("netns", "exec", self.name, "nft", f"add table ip test; {chain}; add rule ip test {hook} {rule}")
 
+    @contextlib.contextmanager
+    def parted_from(self, *others):
+        """Drop the packets between this host and some others during the block. This needs `nft`."""
+        addresses = ", ".join(other.address for other in others)
+        self.rule("input", f"ip saddr {{ {addresses} }} drop")
+        self.rule("output", f"ip daddr {{ {addresses} }} drop")
+        try:
+            yield
+        finally:
+            ip("netns", "exec", self.name, "nft", "delete table ip test")
+
     def forward(self, *, enabled):
         """Set whether the host is a router. A new namespace inherits the machine's setting."""
         with self.entered():

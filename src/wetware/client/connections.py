@@ -41,6 +41,12 @@ class FailoverClient(Protocol):
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send an idempotent request to a node."""
 
+    def watch_quorum(self) -> None:
+        """From now on, leave a node that cannot serve the store."""
+
+    async def has_left(self, connection: Connection) -> bool:
+        """Leave the node of a connection if it has no quorum, and return whether another one is in use."""
+
     async def nodes(self) -> list[View_Record]:
         """Return the cluster's nodes."""
 

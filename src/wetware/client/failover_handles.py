@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from wetware.errors import BrokenError
 from wetware.kv.client import Store, store_of
+from wetware.kv.core.transaction import NO_QUORUM
 from wetware.services.blobs.client import Blobs, blobs_of
 
 if TYPE_CHECKING:
@@ -29,7 +31,8 @@ T = TypeVar("T")
 class FailoverStore(Store):
     """A `Store` whose reads and watches are retried on another node.
 
-    Writes wait for a connection, but are never sent twice. Leases and locks end with their connection.
+    A write waits for a connection, and goes to another node only if its own has refused it for lack of a
+    quorum. Leases and locks end with their connection.
     """
 
     __slots__ = ("_client", "_session", "_store")
@@ -53,11 +56,19 @@ class FailoverStore(Store):
         return self._store_of_current_session().capability
 
     def _repeat(self, request: Callable[[StoreClient], Awaitable[T]]) -> Awaitable[T]:
+        self._client.watch_quorum()
         return self._client.repeat(lambda _: request(self.capability))
 
     async def commit(self, **transaction: Any) -> Committed:
-        await self._client.reached()
-        return await self._store_of_current_session().commit(**transaction)
+        self._client.watch_quorum()
+        while True:
+            await self._client.reached()
+            connection = self._client.connection
+            try:
+                return await self._store_of_current_session().commit(**transaction)
+            except BrokenError as error:
+                if error.error_code != NO_QUORUM or not await self._client.has_left(connection):
+                    raise
 
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
         outer, was_read_only = self.scope or ("", False)

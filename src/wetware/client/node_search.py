@@ -10,7 +10,8 @@ Invariants:
 3. At most `MAX_MEMBERS` members are remembered. They are sampled at random, so that the clients of a lost
    node do not all fail over to the same one.
 4. A node without the built-in features is chosen only if no candidate that has them responds in time.
-5. The client logs in only to nodes that its `NodeTrust` allows.
+5. The client logs in only to nodes that its `NodeTrust` allows. A node that is cut off lists no others, so
+   `find_other` also tries the members that it accepted while it had a quorum.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.spawn.node_support import check_node_version
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.capnp.rpc.vat import Connection, Vat
     from wetware.client.node_trust import NodeTrust
@@ -102,6 +103,7 @@ class NodeSearch:
         self._directory = RuntimeDirectory() if runtime is None else runtime
         self._ring = ring
         self._members: dict[PeerId, list[Address]] = {}
+        self._remembered: dict[PeerId, list[Address]] = {}
         self._attempt_errors: dict[str, str] = {}
         self._outdated: set[Address] = set()
 
@@ -115,6 +117,35 @@ class NodeSearch:
                 continue
             found[peer] = member_addresses(record.heartbeat.meta, local=through.is_loopback)
         self._members = found
+
+    def remember_members(self) -> None:
+        """Keep the current members for `find_other`, until the next call."""
+        self._remembered = self._members
+
+    async def find_other(
+        self, current: PeerId, check: Callable[[Session], Awaitable[None]], seconds: float
+    ) -> NodeLogin | None:
+        """Try each node except `current` once, and return the first login that passes `check`."""
+
+        async def attempt(address: Address, expected: PeerId | None, ring: KeyRing) -> NodeLogin:
+            found = await self._try_node(address, expected, ring)
+            try:
+                if found.node == current:
+                    raise WrongPeerError(f"the node at {address} is the connected one")
+                await check(found.session)
+            except BaseException:
+                found.connection.kill()
+                raise
+            return found
+
+        tries = self._candidate_addresses(current, self._remembered | self._members)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                attempts = [partial(attempt, *each) for each in tries if each[1] != current]
+                return await race(
+                    attempts, discard=lambda late: late.connection.kill(), failed=lambda _: None
+                )
+        return None
 
     async def find(self, timeout: float, *, lost: PeerId | None = None) -> NodeLogin:  # noqa: ASYNC109 - the error lists what was tried
         """Try the candidate nodes, and return a session on the first one that accepts this account's login.
@@ -146,7 +177,7 @@ class NodeSearch:
 
     async def _prefer_node_with_features(self, fallback: NodeLogin, lost: PeerId | None) -> NodeLogin:
         """Try each other candidate once. Return the first that has the built-in features, or `fallback`."""
-        candidates, last = self._candidate_addresses(lost), fallback
+        candidates, last = self._candidate_addresses(lost, self._members), fallback
         while True:
             candidates = [each for each in candidates if each[0] != last.address and each[1] != last.node]
             found, _ = await self._first_successful_login(candidates)
@@ -161,7 +192,7 @@ class NodeSearch:
     async def _find(self, lost: PeerId | None) -> NodeLogin:
         backoff = ExponentialBackoff(0.05, 1.0)
         while True:
-            tries = self._candidate_addresses(lost)
+            tries = self._candidate_addresses(lost, self._members)
             if not tries and self._trust.is_restricted and self._directory.entries(self._ns):
                 raise UnreachableError(
                     f"no node of the namespace {self._ns!r} on this machine is pinned (WW_TRUSTED_NODES) or "
@@ -219,7 +250,9 @@ class NodeSearch:
         )
         return found, errors
 
-    def _candidate_addresses(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
+    def _candidate_addresses(
+        self, lost: PeerId | None, members: dict[PeerId, list[Address]]
+    ) -> list[tuple[Address, PeerId | None, KeyRing]]:
         """Return the addresses to try, each with its expected peer id and keys."""
         own = KeyRing([self._directory.key()])
         tries: list[tuple[Address, PeerId | None, KeyRing]]
@@ -236,7 +269,7 @@ class NodeSearch:
         known = {address for address, _, _ in tries}
         return tries + [
             (address, peer, ring)
-            for peer, addresses in self._members.items()
+            for peer, addresses in members.items()
             if peer != lost
             for address in addresses
             if address not in known
@@ -264,7 +297,8 @@ class NodeSearch:
             connection = self._vat.connect_transport(secured.transport)
             self._handoffs.attach(connection, secured.peer.peer.binary, peer_accepts=True)
             try:
-                self._check_pins(address, secured.peer.peer)
+                if secured.peer.peer not in self._remembered:
+                    self._check_pins(address, secured.peer.peer)
                 session = await log_in(connection, self.key)
                 check_node_version(session)
                 watch_own_pauses(connection, session)

@@ -29,7 +29,7 @@ from wetware.errors import (
 )
 from wetware.kv.backup.server import BackupServer
 from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, choose_route
-from wetware.kv.core.transaction import CompactedError
+from wetware.kv.core.transaction import NO_QUORUM, CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
 from wetware.kv.fencing import advance_revision_to
@@ -78,6 +78,8 @@ log: Final = logging.getLogger("wetware.store")
 
 class NoMajorityError(BrokenError):
     """The store has no quorum, so it can serve neither reads nor writes."""
+
+    error_code = NO_QUORUM
 
 
 class ClusterStore:
@@ -431,13 +433,16 @@ class ClusterStore:
         loop = asyncio.get_running_loop()
         end = loop.time() + QUORUM_WAIT_SECONDS
         while True:
-            engine = await self._select_engine()
             try:
+                engine = await self._select_engine()
                 self._check_majority()
                 break
             except NoMajorityError:  # nothing was sent yet, and this node may have just started
                 if loop.time() >= end:
                     raise
+            except BrokenError as error:  # such as on a node without a replica that is cut off
+                error.error_code = error.error_code or NO_QUORUM
+                raise
             await asyncio.sleep(_RETRY_DELAY_SECONDS)
         try:
             return await self._await_response(change, engine)

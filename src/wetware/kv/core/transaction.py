@@ -13,6 +13,7 @@ __all__ = [
     "MAX_PAGE_ITEMS",
     "MAX_TRANSACTION_BYTES",
     "MAX_TRANSACTION_KEYS",
+    "NO_QUORUM",
     "VERSIONS_SKIPPED_ON_RESTORE",
 ]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Space", "Transaction", "key_size"]
@@ -27,6 +28,8 @@ MAX_PAGE_ITEMS: Final = 1000
 """The maximum number of items or events in one response. `MAX_TRANSACTION_BYTES` limits their bytes."""
 VERSIONS_SKIPPED_ON_RESTORE: Final = 1_000_000_000
 """Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""
+NO_QUORUM: Final = "no-quorum"
+"""The `error_code` of a request that a node has not begun, because it cannot reach the store."""
 
 
 class CompactedError(RemoteError):
