@@ -11,7 +11,7 @@ from waiting import until
 from wetware import connect
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv import LeaseLostError
 
 pytestmark = [pytest.mark.slow, pytest.mark.search, pytest.mark.timeout(1800)]
@@ -37,7 +37,7 @@ class Contest:
 
     async def contend(self, client):
         while True:
-            with contextlib.suppress(BrokenError):
+            with contextlib.suppress(LeaseLostError, OutcomeUnknownError):
                 async with client.store.lock("lock", seconds=LOCK_SECONDS) as lock:
                     self.tokens.append(lock.token)
                     if self.victim is None or self.victim.done():

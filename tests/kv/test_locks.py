@@ -8,6 +8,7 @@ import contextvars
 import random
 
 import pytest
+from etcd_server import HAS_ETCD
 from guests_fixtures import PYTHON_GUESTS
 from simulated_store import SimulatedStore
 from tenant_cluster import TENANT, tenant_cluster
@@ -20,6 +21,7 @@ from wetware.kv import LeaseLostError, Store, tenure
 from wetware.kv.server import StoreService
 from wetware.schema.store_capnp import Store as StoreClient
 
+NEEDS_ETCD = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
 HOLDINGS = pytest.mark.parametrize(
     "hold", [lambda store, **how: store.lock("leader", **how), Store.lease], ids=["lock", "lease"]
 )
@@ -166,7 +168,14 @@ WRITES = {
 }
 
 
-@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize(
+    ("engine", "write"),
+    [
+        *(("embedded", write) for write in WRITES),
+        *(pytest.param("etcd", write, marks=NEEDS_ETCD) for write in ("put", "delete")),
+    ],
+    indirect=["engine"],
+)
 async def test_write_of_a_former_holder_is_refused(store, service, engine, write):
     await store.put("app/plan", "kept")
     with pytest.raises(LeaseLostError):
@@ -332,6 +341,19 @@ async def test_blocking_client_in_a_thread_of_the_block_is_refused_too(tmp_path)
         finally:
             await asyncio.to_thread(blocking.close)
         assert (await store.get("plan")).value == b"held"
+
+
+async def test_lock_takes_another_lease_if_its_first_ends_before_the_key_is_written(
+    store, engine, monkeypatch
+):
+    async def grant_an_ended_lease(lease):
+        monkeypatch.undo()
+        await engine.revoke_leases([number := await engine.grant_lease(lease)])
+        return number
+
+    monkeypatch.setattr(engine, "grant_lease", grant_an_ended_lease)
+    async with store.lock("leader") as lock:
+        assert (await store.get("leader")).lease == lock.number
 
 
 async def test_a_lock_released_during_an_outage_becomes_free(store, engine, monkeypatch):

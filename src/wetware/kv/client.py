@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from wetware.base.keyword_arguments import to_seconds
 from wetware.capnp.client import hook_of, release
+from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.runner import server_of
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
@@ -65,6 +66,8 @@ _roots: Final[weakref.WeakKeyDictionary[Hook, tuple[StoreClient, str]]] = weakre
 """See `_root_of`. By hook, because a handle may be wrapped in another `Store`."""
 _NO_VERSION: Final = (1 << 63) - 1
 """A version that no key has."""
+_LEASE_HAS_ENDED: Final = "has ended: its keys"
+"""Part of the refusal of a write on an ended lease, in all engines and releases. It has no `error_code`."""
 
 
 def lease_seconds(duration: object) -> float:
@@ -263,6 +266,11 @@ async def _wait_until_unlocked(store: Store, key: str) -> None:
             )
         with contextlib.suppress(CompactedError):
             await store.changes(key, state.revision)
+
+
+async def _grant_lease(seconds: float, store: StoreClient) -> HeldLease:
+    granted = await store.lease(seconds=seconds)
+    return HeldLease(granted.lease, granted.number)
 
 
 async def _commit(
@@ -467,7 +475,9 @@ class Store:
             LeaseLostError: the lease has ended early. The block is then cancelled, as by `asyncio.timeout`.
         """
         seconds = lease_seconds(seconds)
-        async with self._granted_lease(seconds) as lease:
+        # It can be repeated, because a lease that nobody receives ends.
+        lease = await self._repeat(partial(_grant_lease, seconds))
+        with lease.capability:
             ask = partial(self._has_lease, lease)
             async with Tenure(f"the lease {lease.number}", lease.capability, seconds, ask).block():
                 yield lease
@@ -475,16 +485,6 @@ class Store:
     async def _has_lease(self, lease: HeldLease) -> bool:
         """Send an empty transaction, which the store refuses once its lease has ended."""
         return (await self._repeat(lambda store: store.commit(transaction={"lease": lease.number}))).done
-
-    @contextlib.asynccontextmanager
-    async def _granted_lease(self, seconds: float) -> AsyncIterator[HeldLease]:
-        # It can be repeated, because a lease that nobody receives ends.
-        granted = await self._repeat(lambda store: store.lease(seconds=seconds))
-        lease = HeldLease(granted.lease, granted.number)
-        try:
-            yield lease
-        finally:
-            release(lease.capability)
 
     @contextlib.asynccontextmanager
     async def lock(
@@ -506,13 +506,30 @@ class Store:
         seconds = lease_seconds(seconds)
         while True:
             await _wait_until_unlocked(self, key)
-            async with self._granted_lease(seconds) as lease:
-                if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
-                    # Not the lease's number: leases can be granted in another order than the lock.
-                    lock = HeldLock(self, lease, seconds, key, won.revision)
+            if lock := await self._repeat(partial(self._try_lock, key, value, seconds)):
+                with lock.capability:
                     async with lock._block():  # noqa: SLF001 - not for users
                         yield lock
-                    return
+                return
+
+    async def _try_lock(
+        self, key: str, value: bytes | str, seconds: float, capability: StoreClient
+    ) -> HeldLock | None:
+        """Take a free lock through one node. This can be repeated, since a failure releases its lease."""
+        lease, store = await _grant_lease(seconds, capability), Store(capability, scope=self.scope)
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(release, lease.capability)
+            try:
+                won = await store.commit(expect={key: 0}, put={key: value}, lease=lease)
+            except FailedError as error:
+                if _LEASE_HAS_ENDED in str(error):  # its node is stopping
+                    return None
+                raise
+            if not won:
+                return None
+            on_failure.pop_all()
+        # Not the lease's number: leases can be granted in another order than the lock.
+        return HeldLock(self, lease, seconds, key, won.revision)
 
     # --- restricted handles
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
