@@ -51,13 +51,14 @@ class QuorumWatch:
         self._backoff = ExponentialBackoff(CHECK_SECONDS, MAX_SEARCH_PAUSE_SECONDS)
         self._checked = client.connection
         self._checking: asyncio.Task[None] | None = None
-        self._ticking: asyncio.Task[None] | None = None
+        self._is_started = False
+        self._ticking = asyncio.create_task(self._check_regularly(), name="watch the node's quorum")
 
     def start(self) -> None:
         """Note that the client uses the store. Until then, a read could create a store that nobody needs."""
-        if self._ticking is None:
+        if not self._is_started:  # this creates no task, because any thread may fetch a capability
+            self._is_started = True
             self._search.remember_members()
-            self._ticking = asyncio.create_task(self._check_regularly(), name="watch the node's quorum")
 
     @property
     def tasks(self) -> list[asyncio.Task[None]]:
@@ -66,13 +67,14 @@ class QuorumWatch:
 
     async def check(self) -> None:
         """Return once the client has moved, or has to stay."""
-        if self._ticking is not None:
+        if self._is_started:
             await asyncio.wait([self._start_check()])
 
     async def _check_regularly(self) -> None:
         while True:
             await asyncio.sleep(CHECK_SECONDS)
-            self._start_check()
+            if self._is_started:
+                self._start_check()
 
     def _start_check(self) -> asyncio.Task[None]:
         if self._checking is None or self._checking.done() or self._checked is not self._client.connection:
