@@ -220,6 +220,7 @@ async def test_history_is_linearizable_while_nodes_are_partitioned(fleet, hosts,
                 await workload.progress()
 
 
+@NIGHTLY
 @pytest.mark.skipif(bool(NO_FIREWALL), reason=NO_FIREWALL)
 async def test_client_of_a_node_that_is_cut_off_from_the_others_continues_there(fleet, hosts):
     async def hold():
