@@ -105,6 +105,7 @@ class LocalCall(QueuedAnswer):
     Attributes:
         cap: the object called; None once the call has settled.
         params: the parameters; None once the handler has them, or the call has settled.
+        on_cancel: the argument of `shield`.
         origin: the answer table entry, if the call came over a connection and has not settled.
         sender, tag: those of the parameters, once the handler has them.
         postpones_cancel: if set, returns whether a cancellation must wait, and repeats it later if needed.
@@ -115,6 +116,7 @@ class LocalCall(QueuedAnswer):
         "cap",
         "interface_id",
         "method_id",
+        "on_cancel",
         "origin",
         "params",
         "postpones_cancel",
@@ -134,6 +136,7 @@ class LocalCall(QueuedAnswer):
         self.interface_id = interface_id
         self.method_id = method_id
         self.params: Content | None = params
+        self.on_cancel: Callable[[], object] | None = None
         self.origin: TailCaller | None = None
         self.sender: Sender | None = None
         self.tag: object = None
@@ -160,25 +163,33 @@ class LocalCall(QueuedAnswer):
             answer = self.origin.tail_call(target, interface_id, method_id, content)
         self.link(target.send(interface_id, method_id, content) if answer is None else answer)
 
-    def shield(self) -> None:
-        """Let the handler run to its end. The call stays open, so that it still counts towards the limits."""
+    def shield(self, on_cancel: Callable[[], object] | None = None) -> None:
+        """Let the handler run to its end. The call stays open, so that it still counts towards the limits.
+
+        Each attempt to cancel it, even by force, calls `on_cancel`.
+        """
+        self.on_cancel = on_cancel
         self.postpones_cancel = _postpones_forever
 
     def finish(self, content: Content | None, error: BaseException | None) -> None:
         """Settle the call with the outcome of its handler."""
-        self.cap = self.params = self.stop = None
+        self.cap = self.params = self.stop = self.on_cancel = None
         self.settle(content, error)
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if after_delivery and self.params is not None:
             self.cancel_requested = True  # the host cancels it after delivery
             return None
+        if self.on_cancel is not None:
+            self.on_cancel()
         postpones = self.postpones_cancel
         if postpones is not None and postpones(self):
             return None
         return super()._try_cancel(after_delivery=False)
 
     def _abandon(self) -> Answer | None:
+        if self.on_cancel is not None:
+            self.on_cancel()
         stop, self.stop = self.stop, None
         self.cap = self.params = None
         inner = self._inner
