@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from wetware.errors import WetwareError
 from wetware.sandbox.packages import bundle_with_packages
-from wetware.spawn.actors import process_of, start_actor
+from wetware.spawn.actors import process_of, start_actor, stopper_of
 from wetware.spawn.options import Kind
 
 if TYPE_CHECKING:
@@ -19,8 +16,6 @@ if TYPE_CHECKING:
     from wetware.spawn.calls.handles import Conventions
 
 __all__ = ["start_remote_actor"]
-
-_holds: Final[set[asyncio.Task[None]]] = set()
 
 
 async def start_remote_actor(
@@ -42,13 +37,6 @@ async def start_remote_actor(
     actor = await start_actor(
         spawn_with_output, factory, args, options, Kind.REMOTE_SPAWN, bundle_with_packages, conventions
     )
-    hold = asyncio.create_task(_hold(process_of(actor)), name="hold an actor")
-    _holds.add(hold)
-    hold.add_done_callback(_holds.discard)
+    # The node kills a process whose capability is dropped, but the actor's handles may still be in use.
+    stopper_of(actor).hold_for(process_of(actor).node.output_owner)
     return actor
-
-
-async def _hold(process: RemoteProcess) -> None:
-    """Keep the node from killing a process whose proxy was dropped, but whose handles may be in use."""
-    with contextlib.suppress(WetwareError):
-        await process.monitor()

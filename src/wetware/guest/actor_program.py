@@ -15,6 +15,7 @@ import sys
 from types import MethodType
 from typing import TYPE_CHECKING, Final
 
+from wetware.guest.actor_stop import StopGate
 from wetware.guest.failed_tasks import watch_tasks
 from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
@@ -70,13 +71,10 @@ class _Constructor:
         self._errors = errors
         self._stopped = stopped
 
-    def configure(self, *, is_typed: bool, can_stop: bool) -> int:
+    def configure(self, *, is_typed: bool, can_stop: bool) -> int:  # noqa: ARG002 - 0.5.0 sends it
         """Apply the creator's options, and return its secret."""
         THIS_ACTOR.is_typed = is_typed
-        if can_stop:
-            from wetware.guest.actor_stop import StopGate
-
-            THIS_ACTOR.gate = StopGate(self._stopped)
+        THIS_ACTOR.gate = StopGate(self._stopped)
         THIS_ACTOR.secret = draw_secret()
         return THIS_ACTOR.secret
 
@@ -158,4 +156,8 @@ def main() -> None:
         except _MethodExit as end:
             runner.get_loop().close()
             _exit(end)
+    if stoppers := sys.modules.get("wetware.spawn.actor_stopper"):  # few actors start others
+        atexit._run_exitfuncs()  # noqa: SLF001 - they may still call those
+        flush_files()
+        asyncio.run(stoppers.stop_actors_of(THIS_ACTOR))
     _exit(SystemExit(0))

@@ -122,7 +122,7 @@ async def _rehearse() -> None:
         serving = asyncio.create_task(actor_program.serve())
         load = Proxy(await fake.offers.get(), typed=False)
         construct = cast("Proxy", await load([[__name__, Subject.__name__]]))
-        await construct.configure(is_typed=True, can_stop=False)
+        await construct.configure(is_typed=True, can_stop=True)
         await construct()
         subject = Proxy(await fake.offers.get(), typed=True)
         for number in range(_CALLS):
@@ -144,6 +144,6 @@ def warm_up() -> None:
         for _ in range(_ROUNDS):
             with asyncio.Runner(loop_factory=loop.GuestLoop) as rehearsal:
                 rehearsal.get_loop().run_until_complete(_rehearse())
-    THIS_ACTOR.secret = None
+    THIS_ACTOR.secret = THIS_ACTOR.gate = None
     THIS_ACTOR.is_typed = False
     runner.forget_cached_runner()

@@ -377,9 +377,10 @@ class _ChildRun:
         await self._stopped.wait()
         process = as_process(started)
         if process is not started:  # an actor, so its module is loaded
-            from wetware.spawn.actors import stop_orderly
+            from wetware.spawn.actors import Actor, stopper_of
 
-            await stop_orderly(started)
+            if isinstance(started, Actor):
+                await stopper_of(started).stop()
         try:
             answer = process.kill()
             if inspect.isawaitable(answer):

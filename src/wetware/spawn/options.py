@@ -485,8 +485,8 @@ class Options(Values):
         role=Role.SETTING,
         kinds=Kind.ACTORS,
         check=checks.checked_later("a duration"),
-        doc="How long the actor may clean up before it is killed, when its `async with` block ends or its "
-        'supervisor stops it: seconds, or text such as "5s". By default, it is killed at once.',
+        doc="How long the actor may finish its calls and clean up, when its block, its supervisor, or its "
+        'node or client stops it: seconds, or text such as "30s". The default is 5 seconds; 0 kills at once.',
     )
     pool_processes: int | None = option(
         None,

@@ -75,8 +75,9 @@ class ActorSpec(TypedDict, total=False):
     Attributes:
         typed: Whether values keep their types; True by default. A list also names the classes of results.
         errors: The exception classes that keep their class and fields, in both directions.
-        stop_timeout: How long the actor may clean up before it is killed, when its `async with` block ends or
-            its supervisor stops it: seconds, or text such as "5s". By default, it is killed at once.
+        stop_timeout: How long the actor may finish its calls and clean up, when its block, its supervisor, or
+            its node or client stops it: seconds, or text such as "30s". The default is 5 seconds; 0 kills at
+            once.
     """
 
     typed: Typed

@@ -13,7 +13,9 @@ from wetware.capnp.rpc.exceptions import DisconnectedError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-__all__ = ["IMPORTS_VARIABLE", "IN_ACTOR", "STOP", "THIS_ACTOR", "ActorRole"]
+    from wetware.spawn.calls.running_calls import RunningCall
+
+__all__ = ["CANCEL_CALLS", "IMPORTS_VARIABLE", "IN_ACTOR", "STOP", "THIS_ACTOR", "ActorRole"]
 
 IMPORTS_VARIABLE: Final = "__wetware_imports__"
 """The global of an actor's main module that lists its `imports`."""
@@ -21,11 +23,16 @@ IN_ACTOR: Final = [False]
 """Whether this program is an actor. It then has all that its classes refer to, so its children run it too."""
 STOP: Final = "__stop__"
 """The method with which a creator stops its actor. No object offers such a name (`offered_methods.py`)."""
+CANCEL_CALLS: Final = "__cancel_calls__"
+"""The method with which it then says that the time of the running calls is up."""
 
 
 class _Gate(Protocol):
+    running: set[RunningCall]
+    is_stopping: bool
+
     async def serve(
-        self, handle: Callable[[], Awaitable[object]], method: str, *, is_creator: bool, is_shielded: bool
+        self, handle: Callable[[], Awaitable[object]], method: str, *, is_creator: bool
     ) -> object: ...
 
 
@@ -38,7 +45,7 @@ class ActorRole:
         secret: The random number that identifies the creator's calls. Only the loader has given it out, and
             only a holder of the process's capability can call that.
         is_typed: Whether the actor uses the types that a call offers (`offered_types.py`).
-        gate: With the option `stop_timeout`, what all calls pass (`guest/actor_stop.py`).
+        gate: What all calls pass (`guest/actor_stop.py`).
     """
 
     __slots__ = ("exit", "gate", "is_ending", "is_typed", "secret")

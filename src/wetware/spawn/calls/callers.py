@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 from contextvars import Context, copy_context
 from functools import partial
 from types import coroutine
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.uninterrupted import shield
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 
 __all__ = ["Caller", "ThreadCaller", "is_interruption", "run_and_report", "run_in_context"]
+
+_T = TypeVar("_T")
 
 
 class Caller(Protocol):
@@ -137,8 +139,12 @@ def is_interruption(error: BaseException) -> bool:
     return not isinstance(error, SystemExit) or is_from_signal_handler(error)
 
 
+class _Stepper(Protocol):
+    def run(self, step: Callable[[_T], object], value: _T, /) -> object: ...
+
+
 @coroutine
-def run_in_context(handler: Coroutine[Any, Any, Any], context: Context) -> Generator[Any, None, Any]:
+def run_in_context(handler: Coroutine[Any, Any, Any], context: _Stepper) -> Generator[Any, None, Any]:
     """Run each step of `handler` in `context`. A task would do the same, but takes two loop iterations.
 
     `handler` must be the first parameter, where `stack_reader.py` looks for it.
