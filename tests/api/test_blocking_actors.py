@@ -140,6 +140,13 @@ def test_actor_can_be_sent_granted_leashed_linked_and_stopped(client):
     assert (process_of(first).wait(), process_of(second).monitor().kind) == (0, "linked")
 
 
+def test_closing_client_stops_its_actors_in_order(cluster):
+    heard = []
+    with cluster.client("ada") as client:
+        client.actor(Room, heard.append, stop_timeout="10m")
+    assert heard == ["closed"]
+
+
 def test_actor_keeps_a_dropped_client_connected_and_is_refused_after_a_fork(cluster):
     with cluster.client("ada").actor(Room) as room:
         gc.collect()

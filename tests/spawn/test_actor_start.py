@@ -115,8 +115,9 @@ async def test_warm_up_leaves_no_trace_in_another_program():
     source = (
         "from wetware.spawn.calls.actor_role import IN_ACTOR, THIS_ACTOR as actor\n"
         "import asyncio\n"
-        "[IN_ACTOR[0], actor.secret, actor.is_typed, asyncio.get_running_loop().time() > 0,"
+        "[IN_ACTOR[0], actor.secret, actor.is_typed, actor.gate, actor.is_ending,"
+        " asyncio.get_running_loop().time() > 0,"
         " await asyncio.sleep(0, asyncio.tasks._wait.__module__)]"
     )
     async with Node() as node:
-        assert (await node.run(source)).value == [False, None, False, True, "asyncio.tasks"]
+        assert (await node.run(source)).value == [False, None, False, None, False, True, "asyncio.tasks"]

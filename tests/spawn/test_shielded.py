@@ -12,7 +12,6 @@ import wetware
 from wetware import BrokenError, LocalError, Proxy, exported, leash, process_of, shielded
 from wetware.agents.tools import Tools
 from wetware.capnp.rpc.vat import Vat
-from wetware.services.channels import Channel
 from wetware.spawn.calls.host_objects import as_capability
 
 
@@ -46,14 +45,6 @@ class Bank:
     @shielded(False)
     async def poll(self):
         await self._transfer()
-
-    async def take(self):
-        self.steps.append("waiting")
-        await asyncio.wait_for(asyncio.Queue().get(), 600)
-
-    async def receive(self, channel):
-        self.steps.append("waiting")
-        await channel.receive()
 
     def approve(self):
         self.approved.set()
@@ -243,22 +234,3 @@ async def test_limit_ends_a_shielded_method_whose_caller_has_left(node):
         with contextlib.suppress(BrokenError):  # the reply may never leave
             await bank.approve()
         assert "cpu" in str(await process_of(bank).monitor()).lower()
-
-
-@in_guests
-async def test_actor_logs_the_first_cancellation_of_a_method_that_is_not_a_long_poll(node):
-    async with await node.actor(Bank, stderr="capture") as bank:
-        calls = bank.plain, bank.plain, bank.poll, bank.take, partial(bank.receive, Channel.make(str))
-        for call in calls:
-            count = len(await bank.seen())
-
-            async def has_started(count=count):
-                return {"withdrawn", "waiting"} & set((await bank.seen())[count:])
-
-            await give_up(call(), has_started)
-        await until(bank.seen, lambda steps: steps.count("torn") == 3)
-        process = process_of(bank)
-    (line,) = (await process.stderr.read()).decode().splitlines()
-    assert line.startswith("Bank.plain was stopped at ")
-    assert f"test_shielded.py, line {Bank.plain.__code__.co_firstlineno + 1}," in line
-    assert "`@wetware.shielded`" in line

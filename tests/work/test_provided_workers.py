@@ -351,6 +351,29 @@ async def test_worker_that_abandoned_calls_have_blocked_gets_calls_only_if_it_is
         assert await call(client) == "blocked"
 
 
+@pytest.mark.slow
+async def test_stopping_worker_finishes_a_call_whose_caller_has_left(cluster):
+    steps, finish = [], asyncio.Event()
+
+    async def pay():
+        steps.append("debit")
+        await asyncio.sleep(0)
+        await finish.wait()
+        steps.append("credit")
+
+    async with worker(cluster.client, pay) as serving:
+        abandoned = asyncio.create_task(call(cluster.client))
+        await until(lambda: steps)
+        abandoned.cancel()
+        serving.cancel()
+        names = (await cluster.client.reached()).cap_store
+        await until(lambda: names.list(NAME), lambda entries: not entries)
+        assert not serving.done()
+        finish.set()
+        await asyncio.wait([serving])
+    assert steps == ["debit", "credit"]
+
+
 async def test_missing_method_does_not_hide_that_a_lost_worker_may_have_run_the_call(monkeypatch):
     class Lost:
         async def call(self, **_params):

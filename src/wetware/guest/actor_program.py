@@ -143,6 +143,7 @@ async def serve() -> None:
         except TimeoutError:
             sys.exit("the creator of this actor has not started it")
         await loader.stopped.wait()
+        host._offers = False  # noqa: SLF001 - withdrawing them before the exit would take two round trips
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-"""Starts a few actors against a fake host while the interpreter snapshot is being built.
+"""Starts and stops a few actors against a fake host while the interpreter snapshot is being built.
 
 Without this, each actor would compile the accessors of its messages, and CPython would specialise its
 bytecode, in the actor's own copy of the pages.
@@ -13,12 +13,14 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import runner
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.guest import actor_program, host, loop, session
 from wetware.schema.core_capnp import ProcessInit_Server, Session, Terminal_LoginResults, Terminal_Server
-from wetware.spawn.calls.actor_role import THIS_ACTOR
+from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.calls.actor_role import STOP, THIS_ACTOR
 from wetware.spawn.calls.exports import Proxy
 
 if TYPE_CHECKING:
@@ -28,6 +30,7 @@ __all__ = ["warm_up"]
 
 _ROUNDS: Final = 10
 _CALLS: Final = 10
+_SECRET: Final = 1
 
 
 class Subject:
@@ -128,8 +131,10 @@ async def _rehearse() -> None:
         for number in range(_CALLS):
             await subject.keep(number)
             await subject.wait({"key": number})
-        serving.cancel()
-        await asyncio.wait([serving])
+        await HostObject(hook_of(subject)).call(method=STOP, arguments=b"[[],{}]", secret=_SECRET)
+        await serving
+        THIS_ACTOR.is_ending = False
+        THIS_ACTOR.gate = None
         session.forget_host("the warm-up has ended")
         channel.pipe.end("the warm-up has ended")
 
@@ -139,11 +144,11 @@ def warm_up() -> None:
     with (
         _replaced(host, write_eof=lambda: None, wait=lambda _interest, _seconds: 0),
         _replaced(loop.GuestLoop, time=lambda _loop: 0.0),
-        _replaced(actor_program, draw_secret=lambda: 1),
+        _replaced(actor_program, draw_secret=lambda: _SECRET),
     ):
         for _ in range(_ROUNDS):
             with asyncio.Runner(loop_factory=loop.GuestLoop) as rehearsal:
                 rehearsal.get_loop().run_until_complete(_rehearse())
-    THIS_ACTOR.secret = THIS_ACTOR.gate = None
+    THIS_ACTOR.secret = None
     THIS_ACTOR.is_typed = False
     runner.forget_cached_runner()
