@@ -220,8 +220,8 @@ async def test_steady_load_does_not_hold_up_a_stop_and_no_call_is_torn(start, tm
     rounds = []
 
     async def pause():
-        rounds.append(len(rounds))
-        await until(lambda count=len(rounds): len(rounds) > count or stopping.is_set())
+        rounds.append(number := len(rounds))
+        await until(lambda: len(rounds) > number + 1 or stopping.is_set())
 
     async def load():
         with contextlib.suppress(BrokenError):

@@ -3,7 +3,9 @@
 import asyncio
 import contextlib
 import inspect
+import sys
 from functools import partial
+from types import ModuleType
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -142,7 +144,8 @@ def worker_shop():
 @in_virtual_time
 async def test_call_of_a_worker_runs_to_its_end(form, caplog):
     shop = Shop()
-    forms = {"object": shop, "exported": exported(shop), "leashed": leash(shop), "function": shop.run}
+    forms = {"object": shop, "exported": exported(shop), "leashed": Proxy(leash(shop))}
+    forms["function"] = shop.run
     worker = as_worker(forms[form])
     await leave((worker if form == "function" else worker.run)("sleep"))
     await asyncio.sleep(2 * MINUTE)
@@ -231,11 +234,12 @@ async def test_call_whose_caller_stays_has_no_deadline():
 
 @pytest.mark.parametrize(("package", "is_cancelled"), [("pooling", False), ("shop", True)])
 @in_virtual_time
-async def test_queue_inside_another_installed_package_is_not_a_long_poll(package, is_cancelled):
-    def installed(module, source, **names):
-        names["__name__"] = module
-        exec(compile(source, f"/lib/site-packages/{module}.py", "exec"), names)  # noqa: S102 - the test's own
-        return names["wait"]
+async def test_queue_inside_another_installed_package_is_not_a_long_poll(package, is_cancelled, monkeypatch):
+    def installed(name, source, **names):
+        monkeypatch.setitem(sys.modules, name, module := ModuleType(name))
+        vars(module).update(names, __file__=f"/lib/site-packages/{name.replace('.', '/')}.py")
+        exec(source, vars(module))
+        return module.wait
 
     acquire = installed(
         f"{package}.pool", "async def wait(): await queue.get()", queue=(queue := asyncio.Queue())

@@ -8,8 +8,8 @@ Invariants:
    creator says that their time is up.
 2. A new call is served only if one of those still runs after `HOLD_SECONDS`, because that may need it. Once
    they have ended, none is, or under a steady load one would always be running.
-3. Then the actor's supervisors stop their children. Cancelling their tasks would kill those at once. Calls are
-   served meanwhile.
+3. Then the actor's supervisors stop their children. Cancelling their tasks would kill those at once. Calls
+   are served meanwhile.
 4. No call runs after that. So an `atexit` function sees each change that a caller was told of.
 5. A call that is refused or cancelled raises `BrokenError`, as after a kill.
 """

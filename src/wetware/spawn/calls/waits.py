@@ -11,6 +11,8 @@ import sys
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Final
 
+from wetware.spawn.calls.offered_methods import is_installed, package_of
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from types import FrameType
@@ -90,8 +92,8 @@ def _module_of(frame: FrameType) -> str:
 
 def _is_own(frame: FrameType, function: object) -> bool:
     """Return whether a frame is the application's. That may be installed, like a library."""
-    package = _module_of(frame).partition(".")[0]
-    if package == "wetware" or package in sys.stdlib_module_names:
-        return False
-    is_installed = "-packages/" in frame.f_code.co_filename
-    return not is_installed or package == str(getattr(function, "__module__", "")).partition(".")[0]
+    module = _module_of(frame)
+    package = package_of(module)
+    if package in ("__main__", package_of(getattr(function, "__module__", ""))):
+        return package != "wetware"
+    return package != "wetware" and package not in sys.stdlib_module_names and not is_installed(module)

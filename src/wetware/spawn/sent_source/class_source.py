@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.errors import LocalError
-from wetware.spawn.calls.offered_methods import distribution_of, package_of
+from wetware.spawn.calls.offered_methods import is_installed, package_of
 from wetware.spawn.sent_source.module_source import DEFINITIONS, own_codes, statements_of
 from wetware.spawn.sent_source.stale_constants import ConstantHistory
 
@@ -64,18 +64,6 @@ def files_for_classes(classes: Sequence[type], *, has_packages: bool) -> dict[st
     return selection.files()
 
 
-def _is_installed(module: str) -> bool:
-    """Return whether a module belongs to an installed package, or to one that a guest's archive bundles."""
-    if distribution_of(module) is not None:
-        return True
-    if not IS_GUEST:
-        return False
-    from importlib import metadata
-
-    package = package_of(module)  # an archive has no lists of files, but only names
-    return package in metadata.packages_distributions() or any(metadata.distributions(name=package))
-
-
 class _Selection:
     """The statements that have been selected so far."""
 
@@ -96,7 +84,7 @@ class _Selection:
         package = package_of(module)
         if package == "wetware" or package in sys.stdlib_module_names:
             return False
-        if package in (self._own_package, "__main__") or not _is_installed(module):
+        if package in (self._own_package, "__main__") or not is_installed(module):
             return True
         if not self._has_packages:
             remedy = NO_PACKAGES_IN_GUESTS if IS_GUEST else "name its distribution in `packages`"
