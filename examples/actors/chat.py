@@ -4,7 +4,7 @@ import asyncio
 
 from local_nodes import run
 
-from wetware import exported, leash, shielded
+from wetware import exported, leash
 
 
 class Room:
@@ -20,7 +20,6 @@ class Seat:
     def __init__(self, room, user):
         self.room, self.user = room, user
 
-    @shielded  # all members hear the line, even if its author leaves
     async def say(self, text):
         self.room.lines.append(line := f"{self.user}: {text}")
         await asyncio.gather(*(member(line) for member in self.room.members), return_exceptions=True)

@@ -8,7 +8,7 @@ and `tree_status.py` describe supervision trees. `waiting.py` and `approval_wait
 out of time limits.
 
 `actors.py` starts an actor, and has the proxy through which it is called. `actor_help.py` shows its class
-to completion and `help`. `sent_source/` selects the source
-that its process gets. `calls/` has both ends of each call to a Python function or object, be it an actor or a
-function that a host has granted.
+to completion and `help`, and `actor_stopper.py` stops it. `sent_source/` selects the source that its process
+gets. `calls/` has both ends of each call to a Python function or object, be it an actor or a function
+that a host has granted.
 """

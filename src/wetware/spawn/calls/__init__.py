@@ -8,7 +8,7 @@ which methods it offers. `object_server.py` runs each call, within its limits on
 `argument_reading.py` decodes the arguments, `typed.py` checks them against the type hints, and `callers.py`
 decides in which thread the function runs. `error_replies.py` and `error_messages.py` decide what the caller
 sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
-cannot cancel.
+cannot cancel. `running_calls.py` lets the calls of actors and workers run to their ends, with `waits.py`.
 
 A typed argument is built within its sender's memory limit. Before a value of numpy or pandas is built, or its
 library imported, `library_hints.py` checks that the parameter's hint admits it.
