@@ -78,6 +78,10 @@ class Account:
             return 0
 
 
+def is_idle(stack):
+    return "Account." not in str(stack).partition("\ntask ")[0]
+
+
 async def test_actors_that_wait_for_each_other_have_open_calls_and_a_short_stack(nodes):
     first, second = [await node.actor(Account) for node in nodes]
     barrier = asyncio.Barrier(2)
@@ -87,8 +91,9 @@ async def test_actors_that_wait_for_each_other_have_open_calls_and_a_short_stack
 
     calls = asyncio.gather(first.settle(second, both_locked), second.settle(first, both_locked))
     for process in map(process_of, (first, second)):
-        stack = await until(process.stack, lambda stack: "Account.balance" in str(stack))
         await until(process.describe, lambda each: each.calls == CallCounts(running=2, waiting=0, outgoing=1))
+        # Until the process is idle, its thread shows the method that it is running.
+        stack = await until(process.stack, lambda each: "Lock.acquire" in str(each) and is_idle(each))
         shown = [line.split()[1] for line in str(stack).splitlines() if line.startswith("  in ")]
         assert [each for each in shown if not each.startswith(("<", "_ContextManager"))] == [
             "Account.settle",

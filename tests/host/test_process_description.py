@@ -203,7 +203,7 @@ class Blocked:
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 async def test_calls_that_a_process_has_no_room_for_are_waiting(node):
-    async with await node.actor(Blocked) as actor:
+    async with await node.actor(Blocked, stop_timeout=0) as actor:
         calls = [asyncio.create_task(actor.block(bytes(1 << 20))) for _ in range(60)]
         described = await until(
             wetware.process_of(actor).describe, lambda each: each.calls.running + each.calls.waiting == 60

@@ -199,7 +199,7 @@ async def test_replies_of_another_actor_wait_for_a_busy_one_beyond_its_memory(no
 
 
 async def test_actor_calls_a_healthy_actor_while_its_calls_to_a_paused_one_wait(node):
-    async with await node.actor(Peer) as caller, await node.actor(Peer) as paused:
+    async with await node.actor(Peer) as caller, await node.actor(Peer, stop_timeout=0) as paused:
         await process_of(paused).pause()
         assert await caller.call_past(paused, exported(Peer())) == 2000
 
@@ -216,7 +216,7 @@ async def test_replies_for_a_guest_that_never_reads_are_bounded_and_do_not_end_i
             return bytes(LARGE)
         return None
 
-    async with await node.actor(Peer, stdout="capture", **SMALL_MEMORY) as actor:
+    async with await node.actor(Peer, stdout="capture", stop_timeout=0, **SMALL_MEMORY) as actor:
         process = process_of(actor)
         call = asyncio.ensure_future(actor.pull_without_reading(fetch, 50))
         assert (await process.stdout.read(4)) == b"deaf"
@@ -313,7 +313,7 @@ async def test_pipeline_whose_second_stage_waits_for_59_seconds_loses_no_call(no
 
 
 async def test_actor_whose_calls_wait_for_a_slot_forever_says_so(node):
-    async with await node.actor(Peer, stderr="capture") as actor:
+    async with await node.actor(Peer, stop_timeout=0, stderr="capture") as actor:
         call = asyncio.ensure_future(actor.exceed_the_slots(exported(Peer(), max_concurrent_calls=1000)))
         assert b"calls have waited for 30 s without progress" in await process_of(actor).stderr.read(200)
         call.cancel()

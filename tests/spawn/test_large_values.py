@@ -9,7 +9,7 @@ from decimal import Decimal
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 
-from wetware import Large, Proxy, exported, leash
+from wetware import Large, Proxy, exported, leash, shielded
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.wire.message_reader import Sender
 from wetware.errors import ClosedError, LimitError, RemoteError, WetwareError
@@ -35,6 +35,7 @@ class Store:
     async def forward(self, other, value):
         await other.put(value)
 
+    @shielded(False)
     async def fits(self, value):
         try:
             await value.read()
