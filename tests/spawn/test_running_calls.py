@@ -308,4 +308,6 @@ async def test_actor_finishes_its_calls_except_long_polls(node, isolation):
         assert sorted(steps[3:]) == ["cancelled at get", "cancelled at receive"]
         await shop.set()
         assert (await until(shop.seen, lambda steps: len(steps) == 6))[-1] == "ended"
-    assert b"TypeError: after its caller has left" in await process_of(shop).stderr.read()
+    printed = await process_of(shop).stderr.read()
+    assert b"TypeError: after its caller has left" in printed
+    assert b"shielded" not in printed
