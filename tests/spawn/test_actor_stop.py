@@ -350,6 +350,19 @@ async def test_node_stops_its_own_actors_concurrently(node, drains):
         await other.ping()
 
 
+async def test_requests_that_a_node_drains_can_still_call_its_actors():
+    answers = []
+
+    class Draining(wetware.Extension):
+        async def drain(self):
+            answers.append(await actor.ping())
+
+    async with Node(extensions=[Draining]) as node:
+        actor = await node.actor(Notifier, print)
+        await node.drain()
+    assert len(answers) == 1
+
+
 async def test_client_stops_its_actors_concurrently_and_leaves_detached_ones(tmp_path):
     cluster, met = TenantCluster(tmp_path, 1, {"ada": 'grant = "all"'}), []
     async with cluster.stack:
