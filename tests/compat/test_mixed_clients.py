@@ -71,7 +71,7 @@ def test_gateway_runs_a_script_on_a_node_of_the_other_release(sides, tmp_path):
     assert (answer["run_result"]["stdout"], base64.b64decode(answer["files"]["b"])) == ("in a\n", b"b")
 
 
-def test_old_node_refuses_the_write_of_a_former_holder_and_tells_of_an_ended_lease(tmp_path):
+def test_old_node_refuses_the_write_of_a_former_holder_whose_block_then_raises(tmp_path):
     old, new = (environment(tree, tmp_path) for tree in (checkout_or_skip(PREVIOUS_RELEASE), ROOT))
     with NodeProcess(old, "--data", tmp_path / "node", *LOOPBACK) as node:
         assert run_program(new, "lose_a_lock.py", node.address) == "lost held\n" * 2

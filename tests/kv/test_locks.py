@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import contextvars
 import random
+from unittest.mock import Mock
 
 import pytest
 from etcd_server import HAS_ETCD
@@ -14,10 +15,11 @@ from simulated_store import SimulatedStore
 from tenant_cluster import TENANT, tenant_cluster
 from virtual_time import in_virtual_time, skip_ahead
 
-from wetware import BlockingClient, Node
+from wetware import BlockingClient, Node, leash
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
-from wetware.kv import LeaseLostError, Store, tenure
+from wetware.kv import LeaseLostError, Store, server, tenure
+from wetware.kv.core.transaction import Transaction
 from wetware.kv.server import StoreService
 from wetware.schema.store_capnp import Store as StoreClient
 
@@ -115,7 +117,7 @@ async def test_block_keeps_its_own_errors_timeouts_and_cancellations(hold):
 async def test_block_outlasts_a_short_outage_and_is_cancelled_by_one_of_its_seconds(hold):
     engine, _, store = simulated()
     loop = asyncio.get_running_loop()
-    with pytest.raises(LeaseLostError, match="has not confirmed it for 30 s"):
+    with pytest.raises(LeaseLostError, match="has not confirmed it for 29 s"):
         async with hold(store, seconds=30):
             engine.cut = True
             await asyncio.sleep(25)
@@ -123,7 +125,7 @@ async def test_block_outlasts_a_short_outage_and_is_cancelled_by_one_of_its_seco
             await asyncio.sleep(100)
             engine.cut, cut_at = True, loop.time()
             await asyncio.Event().wait()
-    assert 29 <= loop.time() - cut_at <= 31
+    assert 27 <= loop.time() - cut_at <= 30
 
 
 @HOLDINGS
@@ -153,6 +155,79 @@ async def test_block_is_cancelled_when_its_connection_ends(hold):
                 connection.kill()
                 await asyncio.sleep(2 * tenure.CHECK_SECONDS)
                 pytest.fail("the block has continued")
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_idle_block_makes_no_call_that_a_leash_counts(hold):
+    calls = {"get": 2, "lease": 1, "commit": 1}  # those that take a lock
+    async with hold(Store(leash(simulated()[2].capability, max_calls=calls))):
+        await asyncio.sleep(20)
+
+
+@in_virtual_time
+async def test_idle_locks_and_leases_of_a_node_share_one_read_each_second():
+    engine, _, store = simulated()
+    async with contextlib.AsyncExitStack() as held:
+        for number in range(5):
+            await held.enter_async_context(store.lock(f"lock{number}"))
+            await held.enter_async_context(store.lease())
+        await asyncio.sleep(2 * tenure.CHECK_SECONDS)
+        engine.get, engine.commit = Mock(wraps=engine.get), Mock(wraps=engine.commit)
+        for number in range(20):
+            await engine.node_view().commit(Transaction({}, {"unrelated": b"%d" % number}))
+            await asyncio.sleep(1)
+        assert (engine.get.call_count <= 21, engine.commit.call_count) == (True, 0)
+    assert [item.key for item in engine.keyspace.page("", "", 100)[0]] == ["unrelated"]
+
+
+@pytest.mark.parametrize("change", [{"deletes": ["app/leader"]}, {"puts": [{"key": "app/leader"}]}])
+@pytest.mark.parametrize("step", ["waits", "writes", "ends"])
+@in_virtual_time
+async def test_block_raises_once_somebody_else_has_changed_its_key(change, step):
+    _, _, store = simulated()
+    with pytest.raises(LeaseLostError):
+        async with store.narrowed("app/").lock("leader"):
+            await asyncio.sleep(2.5)
+            await store.capability.commit(transaction=change)
+            if step != "ends":
+                await (store.put("plan", "stale") if step == "writes" else asyncio.sleep(3))
+                pytest.fail("the block has continued")
+    assert await store.get("plan") is None
+
+
+@in_virtual_time
+async def test_lease_outlasts_a_full_store():
+    engine, _, store = simulated()
+    async with store.lease() as lease:
+        engine.full = True
+        await asyncio.sleep(30)
+        assert lease.number in engine.leases
+
+
+@in_virtual_time
+async def test_check_of_a_lease_tells_only_of_its_own_keys():
+    _, _, store = simulated()
+    async with store.lease() as lease, store.lock("leader"):
+        await store.put("own", "", lease=lease)
+        checks = [await lease.capability.check(key=key) for key in ("own", "leader", "absent", "k" * 2000)]
+        assert [each.held for each in checks] == [True, False, False, False]
+        with pytest.raises(RemoteError, match="reserved"):
+            await lease.capability.check(key="\0work/a")
+
+
+@in_virtual_time
+async def test_node_without_the_check_reveals_a_lost_lock_at_a_write_or_at_the_end(monkeypatch):
+    monkeypatch.setattr(server._LeaseHandle, "check", Mock(side_effect=NotImplementedError))
+    engine, service, store = simulated()
+    async with store.lease(), store.lock("leader"):
+        await asyncio.sleep(30)
+    for step in store.revision, lambda: Store(service.handle()).put("plan", "stale"):
+        with pytest.raises(LeaseLostError):
+            async with store.lock("leader") as lock:
+                await engine.revoke_leases([lock.number])
+                await step()
+    assert await keys(store) == []
 
 
 WRITES = {

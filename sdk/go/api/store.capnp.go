@@ -2458,6 +2458,26 @@ func (c Lease) End(ctx context.Context, params func(Lease_end_Params) error) (Le
 
 }
 
+func (c Lease) Check(ctx context.Context, params func(Lease_check_Params) error) (Lease_check_Results_Future, capnp.ReleaseFunc) {
+
+	s := capnp.Send{
+		Method: capnp.Method{
+			InterfaceID:   0xbf0662d0547fb718,
+			MethodID:      1,
+			InterfaceName: "store.capnp:Lease",
+			MethodName:    "check",
+		},
+	}
+	if params != nil {
+		s.ArgsSize = capnp.ObjectSize{DataSize: 8, PointerCount: 1}
+		s.PlaceArgs = func(s capnp.Struct) error { return params(Lease_check_Params(s)) }
+	}
+
+	ans, release := capnp.Client(c).SendCall(ctx, s)
+	return Lease_check_Results_Future{Future: ans.Future()}, release
+
+}
+
 func (c Lease) WaitStreaming() error {
 	return capnp.Client(c).WaitStreaming()
 }
@@ -2532,6 +2552,8 @@ func (c Lease) GetFlowLimiter() fc.FlowLimiter {
 // A Lease_Server is a Lease with a local implementation.
 type Lease_Server interface {
 	End(context.Context, Lease_end) error
+
+	Check(context.Context, Lease_check) error
 }
 
 // Lease_NewServer creates a new Server from an implementation of Lease_Server.
@@ -2550,7 +2572,7 @@ func Lease_ServerToClient(s Lease_Server) Lease {
 // This can be used to create a more complicated Server.
 func Lease_Methods(methods []server.Method, s Lease_Server) []server.Method {
 	if cap(methods) == 0 {
-		methods = make([]server.Method, 0, 1)
+		methods = make([]server.Method, 0, 2)
 	}
 
 	methods = append(methods, server.Method{
@@ -2562,6 +2584,18 @@ func Lease_Methods(methods []server.Method, s Lease_Server) []server.Method {
 		},
 		Impl: func(ctx context.Context, call *server.Call) error {
 			return s.End(ctx, Lease_end{call})
+		},
+	})
+
+	methods = append(methods, server.Method{
+		Method: capnp.Method{
+			InterfaceID:   0xbf0662d0547fb718,
+			MethodID:      1,
+			InterfaceName: "store.capnp:Lease",
+			MethodName:    "check",
+		},
+		Impl: func(ctx context.Context, call *server.Call) error {
+			return s.Check(ctx, Lease_check{call})
 		},
 	})
 
@@ -2583,6 +2617,23 @@ func (c Lease_end) Args() Lease_end_Params {
 func (c Lease_end) AllocResults() (Lease_end_Results, error) {
 	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 0, PointerCount: 0})
 	return Lease_end_Results(r), err
+}
+
+// Lease_check holds the state for a server call to Lease.check.
+// See server.Call for documentation.
+type Lease_check struct {
+	*server.Call
+}
+
+// Args returns the call's arguments.
+func (c Lease_check) Args() Lease_check_Params {
+	return Lease_check_Params(c.Call.Args())
+}
+
+// AllocResults allocates the results struct.
+func (c Lease_check) AllocResults() (Lease_check_Results, error) {
+	r, err := c.Call.AllocResults(capnp.ObjectSize{DataSize: 8, PointerCount: 0})
+	return Lease_check_Results(r), err
 }
 
 // Lease_List is a list of Lease.
@@ -2722,6 +2773,168 @@ type Lease_end_Results_Future struct{ *capnp.Future }
 func (f Lease_end_Results_Future) Struct() (Lease_end_Results, error) {
 	p, err := f.Future.Ptr()
 	return Lease_end_Results(p.Struct()), err
+}
+
+type Lease_check_Params capnp.Struct
+
+// Lease_check_Params_TypeID is the unique identifier for the type Lease_check_Params.
+const Lease_check_Params_TypeID = 0xa5835e8b3076c6c1
+
+func NewLease_check_Params(s *capnp.Segment) (Lease_check_Params, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Lease_check_Params(st), err
+}
+
+func NewRootLease_check_Params(s *capnp.Segment) (Lease_check_Params, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1})
+	return Lease_check_Params(st), err
+}
+
+func ReadRootLease_check_Params(msg *capnp.Message) (Lease_check_Params, error) {
+	root, err := msg.Root()
+	return Lease_check_Params(root.Struct()), err
+}
+
+func (s Lease_check_Params) String() string {
+	str, _ := text.Marshal(0xa5835e8b3076c6c1, capnp.Struct(s))
+	return str
+}
+
+func (s Lease_check_Params) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Lease_check_Params) DecodeFromPtr(p capnp.Ptr) Lease_check_Params {
+	return Lease_check_Params(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Lease_check_Params) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Lease_check_Params) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Lease_check_Params) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Lease_check_Params) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Lease_check_Params) Key() (string, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.Text(), err
+}
+
+func (s Lease_check_Params) HasKey() bool {
+	return capnp.Struct(s).HasPtr(0)
+}
+
+func (s Lease_check_Params) KeyBytes() ([]byte, error) {
+	p, err := capnp.Struct(s).Ptr(0)
+	return p.TextBytes(), err
+}
+
+func (s Lease_check_Params) SetKey(v string) error {
+	return capnp.Struct(s).SetText(0, v)
+}
+
+func (s Lease_check_Params) Exact() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Lease_check_Params) SetExact(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Lease_check_Params_List is a list of Lease_check_Params.
+type Lease_check_Params_List = capnp.StructList[Lease_check_Params]
+
+// NewLease_check_Params creates a new list of Lease_check_Params.
+func NewLease_check_Params_List(s *capnp.Segment, sz int32) (Lease_check_Params_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 1}, sz)
+	return capnp.StructList[Lease_check_Params](l), err
+}
+
+// Lease_check_Params_Future is a wrapper for a Lease_check_Params promised by a client call.
+type Lease_check_Params_Future struct{ *capnp.Future }
+
+func (f Lease_check_Params_Future) Struct() (Lease_check_Params, error) {
+	p, err := f.Future.Ptr()
+	return Lease_check_Params(p.Struct()), err
+}
+
+type Lease_check_Results capnp.Struct
+
+// Lease_check_Results_TypeID is the unique identifier for the type Lease_check_Results.
+const Lease_check_Results_TypeID = 0xf7944a541665e1a1
+
+func NewLease_check_Results(s *capnp.Segment) (Lease_check_Results, error) {
+	st, err := capnp.NewStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
+	return Lease_check_Results(st), err
+}
+
+func NewRootLease_check_Results(s *capnp.Segment) (Lease_check_Results, error) {
+	st, err := capnp.NewRootStruct(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0})
+	return Lease_check_Results(st), err
+}
+
+func ReadRootLease_check_Results(msg *capnp.Message) (Lease_check_Results, error) {
+	root, err := msg.Root()
+	return Lease_check_Results(root.Struct()), err
+}
+
+func (s Lease_check_Results) String() string {
+	str, _ := text.Marshal(0xf7944a541665e1a1, capnp.Struct(s))
+	return str
+}
+
+func (s Lease_check_Results) EncodeAsPtr(seg *capnp.Segment) capnp.Ptr {
+	return capnp.Struct(s).EncodeAsPtr(seg)
+}
+
+func (Lease_check_Results) DecodeFromPtr(p capnp.Ptr) Lease_check_Results {
+	return Lease_check_Results(capnp.Struct{}.DecodeFromPtr(p))
+}
+
+func (s Lease_check_Results) ToPtr() capnp.Ptr {
+	return capnp.Struct(s).ToPtr()
+}
+func (s Lease_check_Results) IsValid() bool {
+	return capnp.Struct(s).IsValid()
+}
+
+func (s Lease_check_Results) Message() *capnp.Message {
+	return capnp.Struct(s).Message()
+}
+
+func (s Lease_check_Results) Segment() *capnp.Segment {
+	return capnp.Struct(s).Segment()
+}
+func (s Lease_check_Results) Held() bool {
+	return capnp.Struct(s).Bit(0)
+}
+
+func (s Lease_check_Results) SetHeld(v bool) {
+	capnp.Struct(s).SetBit(0, v)
+}
+
+// Lease_check_Results_List is a list of Lease_check_Results.
+type Lease_check_Results_List = capnp.StructList[Lease_check_Results]
+
+// NewLease_check_Results creates a new list of Lease_check_Results.
+func NewLease_check_Results_List(s *capnp.Segment, sz int32) (Lease_check_Results_List, error) {
+	l, err := capnp.NewCompositeList(s, capnp.ObjectSize{DataSize: 8, PointerCount: 0}, sz)
+	return capnp.StructList[Lease_check_Results](l), err
+}
+
+// Lease_check_Results_Future is a wrapper for a Lease_check_Results promised by a client call.
+type Lease_check_Results_Future struct{ *capnp.Future }
+
+func (f Lease_check_Results_Future) Struct() (Lease_check_Results, error) {
+	p, err := f.Future.Ptr()
+	return Lease_check_Results(p.Struct()), err
 }
 
 type Item capnp.Struct

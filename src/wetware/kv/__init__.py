@@ -1,8 +1,8 @@
 """The cluster's key-value store: versioned keys, transactions, watches and leases.
 
 `Store` (`client.py`) is the client, also for guests, and `tenure.py` stops a block whose lease is lost.
-`server.py` is the node's side, and `usage.py` enforces an account's limits.
-`granted_stores.py` gives a program the store of its own node, which
+`server.py` is the node's side, `lease_checks.py` answers such a block, and `usage.py` enforces an account's
+limits. `granted_stores.py` gives a program the store of its own node, which
 `revocation_reports.py` ends if another node revokes the account.
 `cluster_store.py` routes each request to an engine (`engine.py`). In `embedded.py`, each
 change is a Raft entry that is applied to `core/keyspace.py`, and `watches.py` answers the watches. `etcd/`

@@ -126,7 +126,7 @@ class HeldLock(HeldLease):
         self._store = store
         self._root, prefix = _root_of(store.capability)
         self._root_key = prefix + key
-        self._tenure = Tenure(f"the lock {key!r}", lease.capability, seconds, self._is_held)
+        self._tenure = Tenure(f"the lock {key!r}", lease.capability, seconds, key, self._is_held)
         self.key = key
         self.token = self._created = token
 
@@ -478,13 +478,8 @@ class Store:
         # It can be repeated, because a lease that nobody receives ends.
         lease = await self._repeat(partial(_grant_lease, seconds))
         with lease.capability:
-            ask = partial(self._has_lease, lease)
-            async with Tenure(f"the lease {lease.number}", lease.capability, seconds, ask).block():
+            async with Tenure(f"the lease {lease.number}", lease.capability, seconds).block():
                 yield lease
-
-    async def _has_lease(self, lease: HeldLease) -> bool:
-        """Send an empty transaction, which the store refuses once its lease has ended."""
-        return (await self._repeat(lambda store: store.commit(transaction={"lease": lease.number}))).done
 
     @contextlib.asynccontextmanager
     async def lock(

@@ -1,11 +1,12 @@
 """Runs the `async with` block of a lease or a lock, and cancels it once that is lost.
 
-The holder asks the store regularly. A watch would not do: a lease need not have a key, and a watch on a node
-that is cut off is as silent as one whose key has not changed.
+The holder asks the lease's capability regularly, which a leash on the store does not count, and which
+outlasts a lost connection between two nodes. A pending call would not do: it is silent on a frozen node.
 
 Invariants:
 
 1. A block ends normally only if the store has confirmed, after its last statement, that it is still held.
+   A node of 0.5.0 can confirm only a lock.
 2. Time is counted in ticks, so that a blocked event loop is not mistaken for a store that does not answer.
 
 Tests: `tests/kv/test_locks.py`.
@@ -18,18 +19,22 @@ import contextlib
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.client_silence import NAMES_END_SECONDS
+from wetware.base.client_silence import HOLDER_WAS_SILENT, NAMES_END_SECONDS
 from wetware.capnp.client import hook_of, resolved
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError, WetwareError
+from wetware.schema.store_capnp import Lease
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from wetware.capnp.client import Client
 
-__all__ = ["LeaseLostError", "State", "Tenure", "is_refusal"]
+__all__ = ["MAX_ANSWER_AGE_SECONDS", "LeaseLostError", "State", "Tenure", "is_refusal"]
 
 CHECK_SECONDS: Final = 1.0
+MAX_ANSWER_AGE_SECONDS: Final = 1.0
+"""How long ago a node that confirms a lease may have reached the store."""
 MIN_UNCONFIRMED_SECONDS: Final = 5.0
 """The shortest silence of the store that counts as a loss. It exceeds an election, which ends no lease."""
 _ENDED: Final = f"it was deleted, its node was lost, or this program was blocked for {NAMES_END_SECONDS:g} s"
@@ -62,15 +67,25 @@ class Tenure:
         name: what is held, for messages.
         lease: the lease's capability.
         seconds: the lease's duration.
-        ask: returns whether it is still held. A refusal means that it is not.
+        key: the key of a lock.
+        read_key: returns whether that key is still held. Only a node of 0.5.0 is asked like this.
     """
 
-    def __init__(self, name: str, lease: Client, seconds: float, ask: Callable[[], Awaitable[bool]]) -> None:
+    def __init__(
+        self,
+        name: str,
+        lease: Client,
+        seconds: float,
+        key: str = "",
+        read_key: Callable[[], Awaitable[bool]] | None = None,
+    ) -> None:
         self.state = State.HELD
         self.loop = asyncio.get_running_loop()
         self._name = name
         self._seconds = seconds
-        self._ask = ask
+        self._lease = lease
+        self._key = key
+        self._read_key = read_key
         self._connection = getattr(resolved(hook_of(lease)), "connection", None)
         self._cause = ""
         self._unconfirmed_seconds = 0.0
@@ -110,18 +125,27 @@ class Tenure:
         if self.state is State.HELD:
             self.state = State.RELEASED
 
-    async def check(self) -> None:
-        """Ask the store, and record a loss. Raises the error of a request that got no answer."""
+    async def check(self, *, exact: bool = True) -> None:
+        """Ask the node, and record a loss. Raises the error of a request that got no answer."""
         self._check_connection()
         if self.state is State.HELD:
             try:
-                if not await self._ask():
+                if not await self._is_held(exact=exact):
                     self.lose()
             except WetwareError as error:
-                if not is_refusal(error):
+                if error.error_code == HOLDER_WAS_SILENT:
+                    self.lose()
+                elif is_refusal(error):
+                    self.lose(str(error))
+                else:
                     raise
-                self.lose(str(error))
             self._unconfirmed_seconds = 0.0
+
+    async def _is_held(self, *, exact: bool) -> bool:
+        try:
+            return (await Lease(hook_of(self._lease)).check(key=self._key, exact=exact)).held
+        except UnimplementedError:  # a node of 0.5.0
+            return not exact or self._read_key is None or await self._read_key()
 
     def lose(self, cause: str = _ENDED) -> None:
         """Record a loss, and cancel the block. Any thread may call this."""
@@ -147,11 +171,12 @@ class Tenure:
         self._timer = self.loop.call_later(CHECK_SECONDS, self._tick)
         self._check_connection()  # also here, because a request may be waiting for another node
         self._unconfirmed_seconds += CHECK_SECONDS
-        if self._unconfirmed_seconds > (limit := max(self._seconds, MIN_UNCONFIRMED_SECONDS)):
+        limit = max(self._seconds - MAX_ANSWER_AGE_SECONDS, MIN_UNCONFIRMED_SECONDS)
+        if self._unconfirmed_seconds >= limit:
             self.lose(f"the store has not confirmed it for {limit:g} s")
         elif self._asking is None or self._asking.done():
             self._asking = self.loop.create_task(self._check_quietly(), name=f"check {self._name}")
 
     async def _check_quietly(self) -> None:
         with contextlib.suppress(WetwareError):  # the next tick asks again
-            await self.check()
+            await self.check(exact=False)

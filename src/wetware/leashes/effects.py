@@ -124,7 +124,7 @@ EFFECTS: Final = {
     "secrets:Secrets": "set list remove",
     "serve:Addresses": "reserve",
     "serve:Site": "url ready drain connect",
-    "store:Lease": "end",
+    "store:Lease": "end check",
     "store:Member": (
         "copy store raft join alive named keep forget backups compare report remove withdraw dial revoked"
     ),

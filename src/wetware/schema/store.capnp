@@ -54,6 +54,11 @@ interface Store {
 interface Lease {
   end @0 ();
   # Revoke the lease immediately.
+
+  check @1 (key :Text, exact :Bool) -> (held :Bool);
+  # Return whether the lease lasts, with `key` attached to it if that is given. The key is named as in the
+  # store that has granted the lease. Fails if the node cannot reach the store. Unless `exact` is set, the
+  # node answers from what it knew about a second ago, so a holder can ask regularly.
 }
 
 struct Item {

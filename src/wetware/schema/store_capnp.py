@@ -346,19 +346,52 @@ class Store_Server(_rt.Server, client=Store):
         self, *, origin: str, prefix: str, read_only: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Store_RemakeResults, Store_RemakeResults_Fields]: ...
 
+class Lease_CheckParams(_rt.StructReader, size=(1, 1), id=0xa5835e8b3076c6c1):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Lease_CheckParams_Builder"
+    key: _rt.Text = _rt.at(0)
+    exact: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Lease_CheckParams_Fields]) -> Lease_CheckParams_Builder:
+        return _rt.new_message(Lease_CheckParams_Builder, fields)
+class Lease_CheckParams_Builder(Lease_CheckParams, _rt.StructBuilder): __slots__ = ()
+
+class Lease_CheckResults(_rt.StructReader, size=(1, 0), id=0xf7944a541665e1a1):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Lease_CheckResults_Builder"
+    held: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Lease_CheckResults_Fields]) -> Lease_CheckResults_Builder:
+        return _rt.new_message(Lease_CheckResults_Builder, fields)
+class Lease_CheckResults_Builder(Lease_CheckResults, _rt.StructBuilder): __slots__ = ()
+class Lease_CheckResults_Promise(_rt.PendingCall[Lease_CheckResults]): __slots__ = ()
+
 class Lease(_rt.Client, id=0xbf0662d0547fb718):
     __slots__ = ()
     EndParams: _rt.TypeAlias = "_rt.Empty"
     EndResults: _rt.TypeAlias = "_rt.Empty"
+    CheckParams: _rt.TypeAlias = "Lease_CheckParams"
+    CheckResults: _rt.TypeAlias = "Lease_CheckResults"
     Server: _rt.TypeAlias = "Lease_Server"
     @_rt.method(0)
     def end(self) -> _rt.Empty_Promise:
         """Revoke the lease immediately."""
         ...
+    @_rt.method(1)
+    def check(self, **params: _rt.Unpack[Lease_CheckParams_Fields]) -> Lease_CheckResults_Promise:
+        """Return whether the lease lasts, with `key` attached to it if that is given. The key is named as in the
+        store that has granted the lease. Fails if the node cannot reach the store. Unless `exact` is set, the
+        node answers from what it knew about a second ago, so a holder can ask regularly.
+        """
+        ...
 class Lease_Server(_rt.Server, client=Lease):
     __slots__ = ()
     @_rt.abstractmethod
     async def end(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
+    @_rt.abstractmethod
+    async def check(
+        self, *, key: str, exact: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[Lease_CheckResults, Lease_CheckResults_Fields]: ...
 
 class Item(_rt.StructReader, size=(3, 2), id=0xf6bffdd11259d58f):
     __slots__ = ()
@@ -912,6 +945,10 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Store_RemakeResults_Fields = _rt.TypedDict("Store_RemakeResults_Fields", {
         "store": "Store | Store_Server | None",
     }, total=False)
+    Lease_CheckParams_Fields = _rt.TypedDict("Lease_CheckParams_Fields", {
+        "key": "str | None", "exact": "bool",
+    }, total=False)
+    Lease_CheckResults_Fields = _rt.TypedDict("Lease_CheckResults_Fields", {"held": "bool"}, total=False)
     Item_Fields = _rt.TypedDict("Item_Fields", {
         "key": "str", "value": "_rt.Bytes", "version": "int", "created": "int", "lease": "int",
     }, total=False)

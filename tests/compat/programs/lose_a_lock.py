@@ -1,4 +1,4 @@
-"""Prints what becomes of a lock's block, and of a lease's, whose lease has ended.
+"""Prints what becomes of a lock's block whose lease has ended, with a write and without.
 
 python lose_a_lock.py ADDRESS
 """
@@ -7,19 +7,18 @@ import asyncio
 import sys
 
 from wetware import connect
-from wetware.kv import LeaseLostError
+from wetware.kv import LeaseLostError, tenure
 from wetware.schema.store_capnp import Lease
 
 
 async def main(address):
     async with connect([address]) as client:
         store = client.store
-        for holding, step in (
-            (store.lock("lock"), lambda: store.narrowed("app/").put("plan", "stale")),
-            (store.lease(), asyncio.Event().wait),
-        ):
+        async with store.lease(), store.lock("lock"):
+            await asyncio.sleep(1.5 * tenure.CHECK_SECONDS)
+        for step in lambda: store.narrowed("app/").put("plan", "stale"), store.revision:
             try:
-                async with holding as held:
+                async with store.lock("lock") as held:
                     await store.narrowed("app/").put("plan", "held")
                     await held.capability._as(Lease).end()
                     await step()

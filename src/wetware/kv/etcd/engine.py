@@ -146,8 +146,6 @@ class EtcdEngine:
         if not writes:  # with the marker, 128 comparisons would exceed etcd's limit
             items, version = await self.get(list(expected))
             if dict.fromkeys(expected, 0) | {item.key: item.version for item in items} == dict(expected):
-                if lease and not await self._has_lease(lease):
-                    raise RemoteError(f"lease {lease} has ended: its keys may now belong to another holder")
                 return Committed(done=True, revision=version)
             return Committed(done=False, revision=version, found=tuple(items))
         response = None
@@ -204,11 +202,6 @@ class EtcdEngine:
         )
         return number
 
-    async def _has_lease(self, number: int) -> bool:
-        request = self.keys.rpc.LeaseTimeToLiveRequest(ID=min(number, _MAX_REVISION))
-        left = await self.keys.connection.call(partial(_call_lease_method, "LeaseTimeToLive", request))
-        return bool(left.TTL >= 0)
-
     async def _renew_lease(self, number: int, seconds: float) -> None:
         request = self.keys.rpc.LeaseKeepAliveRequest(ID=number)
         pause = interval = etcd_renewal_interval(seconds)
@@ -241,8 +234,8 @@ def _key_values(responses: Iterable[Any]) -> list[Any]:
     return [kv for response in responses for kv in response.response_range.kvs]
 
 
-async def _call_lease_method(method: str, request: Any, member: Member) -> Any:
-    return await getattr(member.leases, method)(request, metadata=member.metadata)
+async def _call_lease_method(method: str, request: Any, member: Member) -> None:
+    await getattr(member.leases, method)(request, metadata=member.metadata)
 
 
 async def _keep_alive(request: Any, member: Member) -> int | None:
