@@ -146,6 +146,43 @@ async def test_blocked_event_loop_does_not_count_as_an_outage(hold, monkeypatch)
 
 
 @HOLDINGS
+async def test_event_loop_that_blocks_in_each_iteration_cancels_no_block(hold, monkeypatch):
+    loop = asyncio.get_running_loop()
+    clock, blocked = loop.time, 0
+
+    async def slow_check(*_arguments, **_fields):
+        for _ in range(30):
+            await asyncio.sleep(0)
+        return {"held": True}
+
+    async with hold(store := simulated()[2], seconds=1):
+        with monkeypatch.context() as patched:
+            patched.setattr(server._LeaseHandle, "check", slow_check)
+            monkeypatch.setattr(loop, "time", lambda: clock() + blocked)
+            for _ in range(200):
+                blocked += 1
+                await asyncio.sleep(0)
+        assert await store.put("plan", "held")
+
+
+@HOLDINGS
+@in_virtual_time
+async def test_check_that_queues_behind_writes_cancels_no_block_until_they_stop(hold, monkeypatch):
+    async def queued_check(*_arguments, **_fields):
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(server._LeaseHandle, "check", queued_check)
+    _, _, store = simulated()
+    with pytest.raises(LeaseLostError, match="has not confirmed"):
+        async with hold(store, seconds=1):
+            for number in range(10):
+                await store.narrowed("bulk/").put(str(number), "")
+                await asyncio.sleep(1)
+            await asyncio.Event().wait()
+    assert len([key for key in await keys(store) if key.startswith("bulk/")]) == 10
+
+
+@HOLDINGS
 @in_virtual_time
 async def test_block_is_cancelled_when_its_connection_ends(hold):
     async with Vat(simulated()[1].handle()) as theirs, Vat() as mine:

@@ -25,7 +25,7 @@ from wetware.capnp.rpc.runner import server_of
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
 from wetware.kv.granted_stores import record_narrowing, record_origin
-from wetware.kv.tenure import LeaseLostError, State, Tenure, is_refusal
+from wetware.kv.tenure import LeaseLostError, State, Tenure, WriteCount, is_refusal
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -121,12 +121,14 @@ class HeldLock(HeldLease):
 
     __slots__ = ("_created", "_root", "_root_key", "_store", "_tenure", "key", "token")
 
-    def __init__(self, store: Store, lease: HeldLease, seconds: float, key: str, token: int) -> None:
+    def __init__(
+        self, store: Store, lease: HeldLease, seconds: float, writes: WriteCount, key: str, token: int
+    ) -> None:
         super().__init__(lease.capability, lease.number)
         self._store = store
         self._root, prefix = _root_of(store.capability)
         self._root_key = prefix + key
-        self._tenure = Tenure(f"the lock {key!r}", lease.capability, seconds, key, self._is_held)
+        self._tenure = Tenure(f"the lock {key!r}", lease.capability, seconds, writes, key, self._is_held)
         self.key = key
         self.token = self._created = token
 
@@ -268,9 +270,9 @@ async def _wait_until_unlocked(store: Store, key: str) -> None:
             await store.changes(key, state.revision)
 
 
-async def _grant_lease(seconds: float, store: StoreClient) -> HeldLease:
+async def _grant_lease(seconds: float, store: StoreClient) -> tuple[HeldLease, WriteCount]:
     granted = await store.lease(seconds=seconds)
-    return HeldLease(granted.lease, granted.number)
+    return HeldLease(granted.lease, granted.number), WriteCount.of(_root_of(store)[0])
 
 
 async def _commit(
@@ -292,6 +294,7 @@ async def _commit(
             "blobs": [(BlobCid.parse(cid) if isinstance(cid, str) else cid).binary for cid in blobs],
         }
     )
+    WriteCount.record(_root_of(store)[0])
     return Committed(response.done, response.revision, tuple(map(item_from_message, response.found)))
 
 
@@ -476,9 +479,9 @@ class Store:
         """
         seconds = lease_seconds(seconds)
         # It can be repeated, because a lease that nobody receives ends.
-        lease = await self._repeat(partial(_grant_lease, seconds))
+        lease, writes = await self._repeat(partial(_grant_lease, seconds))
         with lease.capability:
-            async with Tenure(f"the lease {lease.number}", lease.capability, seconds).block():
+            async with Tenure(f"the lease {lease.number}", lease.capability, seconds, writes).block():
                 yield lease
 
     @contextlib.asynccontextmanager
@@ -511,7 +514,8 @@ class Store:
         self, key: str, value: bytes | str, seconds: float, capability: StoreClient
     ) -> HeldLock | None:
         """Take a free lock through one node. This can be repeated, since a failure releases its lease."""
-        lease, store = await _grant_lease(seconds, capability), Store(capability, scope=self.scope)
+        lease, writes = await _grant_lease(seconds, capability)
+        store = Store(capability, scope=self.scope)
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(release, lease.capability)
             try:
@@ -524,7 +528,7 @@ class Store:
                 return None
             on_failure.pop_all()
         # Not the lease's number: leases can be granted in another order than the lock.
-        return HeldLock(self, lease, seconds, key, won.revision)
+        return HeldLock(self, lease, seconds, writes, key, won.revision)
 
     # --- restricted handles
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:

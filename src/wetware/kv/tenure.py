@@ -7,7 +7,9 @@ Invariants:
 
 1. A block ends normally only if the store has confirmed, after its last statement, that it is still held.
    A node of 0.5.0 can confirm only a lock.
-2. Time is counted in ticks, so that a blocked event loop is not mistaken for a store that does not answer.
+2. A busy holder is not mistaken for a store that does not answer. The wait for an answer is counted in short
+   ticks, because the event loop may be blocked. A write counts as an answer, because a check may queue
+   behind many of them.
 
 Tests: `tests/kv/test_locks.py`.
 """
@@ -16,6 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import weakref
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
@@ -29,10 +32,13 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from wetware.capnp.client import Client
+    from wetware.capnp.hooks import Hook
 
-__all__ = ["MAX_ANSWER_AGE_SECONDS", "LeaseLostError", "State", "Tenure", "is_refusal"]
+__all__ = ["MAX_ANSWER_AGE_SECONDS", "LeaseLostError", "State", "Tenure", "WriteCount", "is_refusal"]
 
 CHECK_SECONDS: Final = 1.0
+TICK_SECONDS: Final = 0.025
+"""One iteration of the event loop counts as at most twice this much waiting."""
 MAX_ANSWER_AGE_SECONDS: Final = 1.0
 """How long ago a node that confirms a lease may have reached the store."""
 MIN_UNCONFIRMED_SECONDS: Final = 5.0
@@ -60,6 +66,27 @@ def is_refusal(error: WetwareError) -> bool:
     return not isinstance(error, BrokenError | ClosedError | LimitError)
 
 
+class WriteCount:
+    """The writes that have completed through a store's capability, while a lease of it is held."""
+
+    def __init__(self) -> None:
+        self.value = 0
+
+    @staticmethod
+    def of(store: Client) -> WriteCount:
+        """Return the count of a capability. It counts for as long as it is referenced."""
+        return _write_counts.setdefault(hook_of(store), WriteCount())
+
+    @staticmethod
+    def record(store: Client) -> None:
+        """Count a write."""
+        if (count := _write_counts.get(hook_of(store))) is not None:
+            count.value += 1
+
+
+_write_counts: Final[weakref.WeakValueDictionary[Hook | None, WriteCount]] = weakref.WeakValueDictionary()
+
+
 class Tenure:
     """The time for which a block holds a lease.
 
@@ -67,6 +94,7 @@ class Tenure:
         name: what is held, for messages.
         lease: the lease's capability.
         seconds: the lease's duration.
+        writes: those through the capability that has granted it.
         key: the key of a lock.
         read_key: returns whether that key is still held. Only a node of 0.5.0 is asked like this.
     """
@@ -76,6 +104,7 @@ class Tenure:
         name: str,
         lease: Client,
         seconds: float,
+        writes: WriteCount,
         key: str = "",
         read_key: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
@@ -84,6 +113,9 @@ class Tenure:
         self._name = name
         self._seconds = seconds
         self._lease = lease
+        self._writes = writes
+        self._seen_writes = writes.value
+        self._limit = max(seconds - MAX_ANSWER_AGE_SECONDS, MIN_UNCONFIRMED_SECONDS)
         self._key = key
         self._read_key = read_key
         self._connection = getattr(resolved(hook_of(lease)), "connection", None)
@@ -91,7 +123,6 @@ class Tenure:
         self._unconfirmed_seconds = 0.0
         self._block: asyncio.Timeout | None = None
         self._asking: asyncio.Task[None] | None = None
-        self._timer: asyncio.TimerHandle
 
     @contextlib.asynccontextmanager
     async def block(self) -> AsyncIterator[None]:
@@ -99,9 +130,9 @@ class Tenure:
         # Closing the connection to a silent node would end the lease.
         outages: list[float] = [] if self._connection is None else self._connection.tolerated_outages
         block = asyncio.timeout(None)
+        checking = self.loop.create_task(self._check_regularly(), name=f"keep {self._name}")
         try:
             outages.append(self._seconds)
-            self._timer = self.loop.call_later(CHECK_SECONDS, self._tick)
             async with block as self._block:
                 yield
                 await self.release()
@@ -110,7 +141,7 @@ class Tenure:
                 raise
         finally:
             self._block = None
-            self._timer.cancel()
+            checking.cancel()
             if self._asking is not None:
                 self._asking.cancel()
             outages.remove(self._seconds)
@@ -127,7 +158,8 @@ class Tenure:
 
     async def check(self, *, exact: bool = True) -> None:
         """Ask the node, and record a loss. Raises the error of a request that got no answer."""
-        self._check_connection()
+        if self._connection is not None and self._connection.error is not None:
+            self.lose(str(self._connection.error))
         if self.state is State.HELD:
             try:
                 if not await self._is_held(exact=exact):
@@ -163,20 +195,22 @@ class Tenure:
         if self._block is not None:
             self._block.reschedule(0)
 
-    def _check_connection(self) -> None:
-        if self._connection is not None and self._connection.error is not None:
-            self.lose(str(self._connection.error))
-
-    def _tick(self) -> None:
-        self._timer = self.loop.call_later(CHECK_SECONDS, self._tick)
-        self._check_connection()  # also here, because a request may be waiting for another node
-        self._unconfirmed_seconds += CHECK_SECONDS
-        limit = max(self._seconds - MAX_ANSWER_AGE_SECONDS, MIN_UNCONFIRMED_SECONDS)
-        if self._unconfirmed_seconds >= limit:
-            self.lose(f"the store has not confirmed it for {limit:g} s")
-        elif self._asking is None or self._asking.done():
-            self._asking = self.loop.create_task(self._check_quietly(), name=f"check {self._name}")
+    async def _check_regularly(self) -> None:
+        while self.state is State.HELD:
+            if self._asking is None or self._asking.done():
+                waited = min(CHECK_SECONDS, self._limit - self._unconfirmed_seconds)
+                await asyncio.sleep(waited)
+                self._asking = self.loop.create_task(self._check_quietly(), name=f"check {self._name}")
+            else:
+                began = self.loop.time()
+                await asyncio.wait([self._asking], timeout=TICK_SECONDS)
+                waited = min(self.loop.time() - began, 2 * TICK_SECONDS)
+            if self._seen_writes != self._writes.value:
+                self._seen_writes, self._unconfirmed_seconds = self._writes.value, 0.0
+            self._unconfirmed_seconds += waited
+            if self._unconfirmed_seconds >= self._limit:
+                self.lose(f"the store has not confirmed it for {self._limit:g} s")
 
     async def _check_quietly(self) -> None:
-        with contextlib.suppress(WetwareError):  # the next tick asks again
+        with contextlib.suppress(WetwareError):  # it is asked again
             await self.check(exact=False)
