@@ -455,6 +455,20 @@ async def test_blocking_client_in_a_thread_of_the_block_is_refused_too(tmp_path)
         assert (await store.get("plan")).value == b"held"
 
 
+async def test_thread_of_a_block_is_refused_through_a_handle_without_a_scope():
+    async def write():
+        view = SimulatedStore(random.Random(0), trouble=0, keyspace=engine.keyspace)
+        await Store(StoreService(lambda: view).handle()).put("plan", next(values))
+
+    (engine, _, store), values = simulated(), iter(["held", "stale"])
+    with pytest.raises(LeaseLostError):
+        async with store.lock("leader") as lock:
+            await asyncio.to_thread(asyncio.run, write())
+            engine.keyspace.revoke_leases([lock.number])
+            await asyncio.to_thread(asyncio.run, write())
+    assert (await store.get("plan")).value == b"held"
+
+
 async def test_lock_takes_another_lease_if_its_first_ends_before_the_key_is_written(
     store, engine, monkeypatch
 ):

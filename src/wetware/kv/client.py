@@ -175,10 +175,10 @@ class HeldLock(HeldLease):
         # Either the lock is lost, or `root` is another store. The lock's handle can tell, on its own loop.
         if asyncio.get_running_loop() is self._tenure.loop:
             await self._tenure.check()
-        elif root.scope is not None and self._tenure.state is State.HELD:
+        elif self._tenure.state is State.HELD:
             raise LeaseLostError(
-                f"the lock {self.key!r} was lost, or is in another store: acquire it again, or write to that "
-                "store from the lock's event loop"
+                f"the lock {self.key!r} was lost, or this handle cannot read it: acquire it again, or write "
+                "from the lock's event loop"
             )
         self._tenure.raise_if_lost()
         return None
@@ -423,7 +423,7 @@ class Store:
             return await _commit(self.capability, "", values, delete, lease, blobs, expect)
         root, prefix = _root_of(self.capability)  # a lock's key may be outside this handle's prefix
         outcome = await HeldLock._commit_fenced(  # noqa: SLF001 - not for users
-            Store(root, scope=self.scope and ("", False)),
+            Store(root),
             {prefix + key: version for key, version in expect.items()},
             partial(_commit, root, prefix, values, delete, lease, blobs),
         )
