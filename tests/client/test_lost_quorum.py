@@ -1,6 +1,7 @@
 """A client leaves a node that has no quorum. `durable_actors/test_cluster.py` has a real partition."""
 
 import asyncio
+import contextvars
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -9,7 +10,7 @@ from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 from waiting import until
 
 from wetware import connect
-from wetware.client import quorum_watch
+from wetware.client import node_search, quorum_watch
 from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv import cluster_store
 
@@ -75,6 +76,25 @@ async def test_watch_and_wait_for_a_lock_continue_and_processes_survive(world):
         assert (await changes)[0] == [("plan", b"b", version)]
     assert await acquiring == world.healthy.me
     assert [each.pid for each in await (await client.at(world.home.me)).ps()] == [process.pid]
+
+
+@pytest.mark.parametrize("cause", ["quorum", "connection", "dial"])
+async def test_new_connection_does_not_inherit_the_context_of_a_request(world, cause, monkeypatch):
+    async def dial_and_record(*arguments, **options):
+        seen.append(locks.get())
+        return await dial(*arguments, **options)
+
+    monkeypatch.setattr(quorum_watch, "CHECK_SECONDS", 3600.0)
+    client, locks, seen = await world.client(), contextvars.ContextVar("locks", default="none"), []
+    dial = node_search.dial
+    monkeypatch.setattr(node_search, "dial", dial_and_record)
+    locks.set("held")
+    if cause == "quorum":
+        world.lose_quorum(1)
+    elif cause == "connection":
+        client.connection.kill()
+    await (client.at(world.healthy.me) if cause == "dial" else client.store.put("a", "1"))
+    assert set(seen) == {"none"}
 
 
 async def test_account_that_has_only_jobs_moves_too(world):

@@ -21,6 +21,7 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.kv import LeaseLostError, Store, server, tenure
 from wetware.kv.core.transaction import Transaction
 from wetware.kv.server import StoreService
+from wetware.schema.store_capnp import Lease, Lease_Server
 from wetware.schema.store_capnp import Store as StoreClient
 
 NEEDS_ETCD = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
@@ -403,6 +404,23 @@ async def test_loss_restricts_neither_other_tasks_nor_the_records_of_an_embedded
             await engine.revoke_leases([lock.number])
     is_lost.set()
     assert all(await asyncio.gather(other, work()))
+
+
+@in_virtual_time
+async def test_handler_does_not_inherit_the_lock_in_whose_block_its_connection_was_made():
+    class Writer(Lease_Server):
+        async def end(self, **_fields):
+            await store.put(f"call{len(await keys(store))}", "x")
+
+    engine, _, store = simulated()
+    async with Vat(Writer()) as theirs, Vat() as mine:
+        with pytest.raises(LeaseLostError):
+            async with store.lock("leader") as lock:
+                writer = mine.connect_memory(theirs)[0].bootstrap(Lease)
+                await engine.revoke_leases([lock.number])
+                await writer.end()
+        await writer.end()
+    assert await keys(store) == ["call0", "call1"]
 
 
 @pytest.mark.parametrize("lost", ["outer", "inner"])

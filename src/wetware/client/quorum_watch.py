@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.backoff import ExponentialBackoff
@@ -52,6 +53,7 @@ class QuorumWatch:
         self._checked = client.connection
         self._checking: asyncio.Task[None] | None = None
         self._is_started = False
+        self._context = contextvars.copy_context()  # a new connection must not inherit a caller's locks
         self._ticking = asyncio.create_task(self._check_regularly(), name="watch the node's quorum")
 
     def start(self) -> None:
@@ -81,7 +83,9 @@ class QuorumWatch:
             if self._checking is not None:
                 self._checking.cancel()  # a node that the client has left may never answer
             self._checked = self._client.connection
-            self._checking = asyncio.create_task(self._leave_without_quorum(), name="check the node's quorum")
+            self._checking = asyncio.create_task(
+                self._leave_without_quorum(), name="check the node's quorum", context=self._context.copy()
+            )
         return self._checking
 
     async def _leave_without_quorum(self) -> None:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from wetware.base.keyword_arguments import to_seconds
 from wetware.capnp.client import hook_of, release
 from wetware.capnp.rpc.exceptions import FailedError
+from wetware.capnp.rpc.handler_task import UNINHERITED
 from wetware.capnp.rpc.runner import server_of
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, Transaction
@@ -62,6 +63,7 @@ _held_locks: Final[dict[str, list[HeldLock]]] = {}
 """This program's locks, by the last segment of their keys, since any handle may be used to write them."""
 _enclosing_locks: Final[ContextVar[tuple[HeldLock, ...]]] = ContextVar("enclosing locks", default=())
 """The locks in whose blocks this task runs, or was started."""
+UNINHERITED.append(_enclosing_locks)
 _roots: Final[weakref.WeakKeyDictionary[Hook, tuple[StoreClient, str]]] = weakref.WeakKeyDictionary()
 """See `_root_of`. By hook, because a handle may be wrapped in another `Store`."""
 _NO_VERSION: Final = (1 << 63) - 1

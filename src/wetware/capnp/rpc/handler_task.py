@@ -26,10 +26,12 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.failures import FailureLog
     from wetware.capnp.rpc.streaming_order import StreamingOrder
 
-__all__ = ["HandlerTask", "ends_program", "settle_with_error", "settle_with_result"]
+__all__ = ["UNINHERITED", "HandlerTask", "ends_program", "settle_with_error", "settle_with_result"]
 
 _EMPTY_RESULTS: Final = MessageBuilder()
 """Empty results; never written to."""
+UNINHERITED: Final[list[contextvars.ContextVar[tuple[Any, ...]]]] = []
+"""Variables that are empty in a handler. It serves its caller, not the code that was running by chance."""
 
 
 class HandlerTask:
@@ -56,6 +58,9 @@ class HandlerTask:
     def __init__(self, loop: asyncio.AbstractEventLoop, failures: FailureLog) -> None:
         self._failures = failures
         self.context = contextvars.copy_context()
+        for variable in UNINHERITED:
+            if variable.get(()):
+                self.context.run(variable.set, ())
         self.base = self.context.copy()
         self.wakeup: asyncio.Future[None] = loop.create_future()
         self.handler: Coroutine[Any, Any, Any] | None = None
