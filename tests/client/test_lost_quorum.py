@@ -11,6 +11,7 @@ from waiting import until
 
 from wetware import connect
 from wetware.client import node_search, quorum_watch
+from wetware.cluster.net.dialer import WrongPeerError
 from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv import cluster_store
 
@@ -114,6 +115,15 @@ async def test_pinned_client_moves_to_a_member_that_its_node_no_longer_lists(wor
     monkeypatch.setattr(client._trust, "record_accepted", Mock())
     assert await client.store.get("a")
     assert client.node == world.healthy.me
+
+
+async def test_pinned_client_otherwise_refuses_a_member_that_is_no_longer_accepted(world, monkeypatch):
+    client = await world.client(trusted_nodes=world.home.me)
+    await client.store.put("a", "1")
+    client._trust.record_accepted([], only=True)
+    monkeypatch.setattr(client._trust, "record_accepted", Mock())
+    with pytest.raises(WrongPeerError, match="is not trusted"):
+        await client._search.connect_to(world.healthy.me)
 
 
 async def test_write_with_an_unknown_outcome_is_not_repeated(world, monkeypatch):

@@ -40,7 +40,7 @@ from wetware.errors import BrokenError, WetwareError
 from wetware.spawn.node_support import check_node_version
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Awaitable, Callable, Container, Sequence
 
     from wetware.capnp.rpc.vat import Connection, Vat
     from wetware.client.node_trust import NodeTrust
@@ -128,7 +128,7 @@ class NodeSearch:
         """Try each node except `current` once, and return the first login that passes `check`."""
 
         async def attempt(address: Address, expected: PeerId | None, ring: KeyRing) -> NodeLogin:
-            found = await self._try_node(address, expected, ring)
+            found = await self._try_node(address, expected, ring, accepted=self._remembered)
             try:
                 if found.node == current:
                     raise WrongPeerError(f"the node at {address} is the connected one")
@@ -285,8 +285,10 @@ class NodeSearch:
             return [own]
         return [self._ring, own] if address.is_loopback else [self._ring]
 
-    async def _try_node(self, address: Address, expected: PeerId | None, ring: KeyRing) -> NodeLogin:
-        """Connect to the node at one address, and try to log in.
+    async def _try_node(
+        self, address: Address, expected: PeerId | None, ring: KeyRing, *, accepted: Container[PeerId] = ()
+    ) -> NodeLogin:
+        """Connect to the node at one address, and try to log in. The nodes in `accepted` need no pin.
 
         Raises:
             WetwareError: the node rejected this account. A failure to reach it is recorded for the final
@@ -297,7 +299,7 @@ class NodeSearch:
             connection = self._vat.connect_transport(secured.transport)
             self._handoffs.attach(connection, secured.peer.peer.binary, peer_accepts=True)
             try:
-                if secured.peer.peer not in self._remembered:
+                if secured.peer.peer not in accepted:
                     self._check_pins(address, secured.peer.peer)
                 session = await log_in(connection, self.key)
                 check_node_version(session)

@@ -4,7 +4,8 @@ Invariants:
 
 1. If the user has pinned nodes, the first node is one of them, however it was found.
 2. After that, a node must be pinned, or accepted by the node that the client last used. Without pins, an
-   address that the user gave is also allowed.
+   address that the user gave is also allowed. A node without a quorum lists no others, so a client that
+   leaves one (`NodeSearch.find_other`) may also choose a member that was accepted while it had a quorum.
 
 Tests: `tests/accounts/test_accepted_nodes.py`.
 """
