@@ -46,9 +46,8 @@ class Turns:
             note(f"waiting for another `ww apply` of {self._application!r}")
         try:
             async with contextlib.AsyncExitStack() as held:
-                with contextlib.suppress(
-                    LimitError
-                ):  # a full store must not prevent the pruning that frees it
+                # A full store must not prevent the pruning that frees it.
+                with contextlib.suppress(LimitError):
                     await self._call(lambda store: held.enter_async_context(store.lock(self._lock)))
                 yield
         except LeaseLostError as error:
