@@ -270,6 +270,8 @@ def probes(bob, ada):
         add("Store.commit", REFUSED, lambda s=store, t=naming: s.commit(transaction=t))
         add("Store.lease", BLIND, lambda s=store: s.lease(seconds=5))
         add("Lease.end", BLIND, lambda s=store: s.lease(seconds=5).lease.end())
+        for key in keys:
+            add("Lease.check", BLIND, lambda s=store, k=key: s.lease(seconds=5).lease.check(key=k))
         for method in ("recover", "status", "remove_member"):
             add(f"Store.{method}", REFUSED, lambda s=store, m=method: getattr(s, m)())
 
