@@ -377,6 +377,18 @@ async def test_task_that_outlives_its_block_may_write_unless_the_lock_was_lost(i
 
 
 @in_virtual_time
+async def test_loss_that_a_task_group_notices_is_raised_without_a_group():
+    async def lead():
+        async with store.lock("leader") as lock, asyncio.TaskGroup() as group:
+            await engine.revoke_leases([lock.number])
+            group.create_task(store.put("plan", "late"))
+
+    engine, _, store = simulated()
+    with pytest.raises(LeaseLostError):
+        await lead()
+
+
+@in_virtual_time
 async def test_task_of_a_block_can_take_the_lock_after_it():
     async def follow():
         async with store.lock("leader"):

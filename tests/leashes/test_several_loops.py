@@ -158,3 +158,40 @@ async def test_actor_and_sandbox_share_a_leash():
             assert (await box.run("sum([await tool(1) for _ in range(100)])")).value == 100
             await user.use()
             assert "used up" in (await box.run("await tool(1)")).stderr
+
+
+class Tally:
+    def __init__(self):
+        self.seen = []
+
+    def add(self, number):
+        self.seen.append(number)
+
+    def numbers(self):
+        yield from self.seen
+
+    async def ask(self, callback):
+        return await callback(len(self.seen))
+
+    def fail(self):
+        raise OSError("only its creator sees this")
+
+
+@pytest.mark.slow
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.parametrize("grant", [lambda actor: actor, leash], ids=["plain", "leashed"])
+async def test_sandbox_calls_an_actor_of_another_loop(grant):
+    source = """
+import asyncio
+await asyncio.gather(*map(tally.add, range(50)))
+[[each async for each in await tally.numbers()], await tally.ask(lambda count: 2 * count)]
+"""
+    async with (
+        wetware.Node() as node,
+        await node.actor(Tally) as actor,
+        wetware.AsyncSandbox(capabilities={"tally": grant(actor)}) as box,
+    ):
+        result = await box.run(source)
+        assert result.value == [list(range(50)), 100], result.stderr
+        failed = await box.run("await tally.fail()")
+        assert (failed.ok, "only its creator" in failed.stderr) == (False, False)

@@ -85,7 +85,10 @@ class StopGate:
     def _cancel_calls(self) -> None:
         self._is_closed = True
         for call in self.running:
-            call.cancel_overdue("because its actor is stopping: raise stop_timeout if it must finish")
+            call.cancel_overdue(
+                "because its actor is stopping: raise stop_timeout if it must finish, or decorate it with "
+                "`@wetware.shielded(False)` if it never does"
+            )
         for task in self._calls - {call.task for call in self.running}:  # it waits for a slot or a thread
             task.cancel()
         flush_files()  # the cleanup may take too long

@@ -139,6 +139,9 @@ class Tenure:
         except TimeoutError:
             if not block.expired():
                 raise
+        except ExceptionGroup as group:  # a task of a `TaskGroup` has noticed the loss first
+            if self.state is not State.LOST or group.split(LeaseLostError)[1] is not None:
+                raise
         finally:
             self._block = None
             checking.cancel()
