@@ -106,6 +106,9 @@ async def test_account_that_has_only_jobs_moves_too(world):
 
 
 async def test_pinned_client_moves_to_a_member_that_its_node_no_longer_lists(world, monkeypatch):
+    monkeypatch.setattr(
+        quorum_watch, "CHECK_SECONDS", 3600.0
+    )  # a read in flight would confirm the empty list
     client = await world.client(trusted_nodes=world.home.me)
     await client.store.put("a", "1")
     world.lose_quorum(1)

@@ -79,8 +79,6 @@ log: Final = logging.getLogger("wetware.store")
 class NoMajorityError(BrokenError):
     """The store has no quorum, so it can serve neither reads nor writes."""
 
-    error_code = NO_QUORUM
-
 
 class ClusterStore:
     """An `Engine` that routes this node's requests to the cluster's store.
@@ -437,12 +435,10 @@ class ClusterStore:
                 engine = await self._select_engine()
                 self._check_majority()
                 break
-            except NoMajorityError:  # nothing was sent yet, and this node may have just started
-                if loop.time() >= end:
+            except BrokenError as error:  # nothing was sent yet, and this node may have just started
+                if loop.time() >= end or not isinstance(error, NoMajorityError):
+                    error.error_code = error.error_code or NO_QUORUM
                     raise
-            except BrokenError as error:  # such as on a node without a replica that is cut off
-                error.error_code = error.error_code or NO_QUORUM
-                raise
             await asyncio.sleep(_RETRY_DELAY_SECONDS)
         try:
             return await self._await_response(change, engine)
