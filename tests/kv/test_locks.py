@@ -219,6 +219,15 @@ async def test_idle_locks_and_leases_of_a_node_share_one_read_each_second():
     assert [item.key for item in engine.keyspace.page("", "", 100)[0]] == ["unrelated"]
 
 
+@in_virtual_time
+async def test_burst_of_checks_causes_one_write():
+    engine, _, store = simulated()
+    async with store.lease() as lease:
+        engine.commit = Mock(wraps=engine.commit)
+        await asyncio.gather(*(lease.capability.check() for _ in range(50)))
+        assert engine.commit.call_count == 1
+
+
 @pytest.mark.parametrize("change", [{"deletes": ["app/leader"]}, {"puts": [{"key": "app/leader"}]}])
 @pytest.mark.parametrize("step", ["waits", "writes", "ends"])
 @in_virtual_time

@@ -160,6 +160,13 @@ async def test_actor_and_sandbox_share_a_leash():
             assert "used up" in (await box.run("await tool(1)")).stderr
 
 
+ECHO = """
+handle, _ = await tally.echo(tally, tally)
+again, are_equal = await tally.echo(handle, handle)
+[again == handle, are_equal]
+"""
+
+
 class Tally:
     def __init__(self):
         self.seen = []
@@ -172,6 +179,9 @@ class Tally:
 
     async def ask(self, callback):
         return await callback(len(self.seen))
+
+    def echo(self, first, second):
+        return first, first == second
 
     def fail(self):
         raise OSError("only its creator sees this")
@@ -193,5 +203,7 @@ await asyncio.gather(*map(tally.add, range(50)))
     ):
         result = await box.run(source)
         assert result.value == [list(range(50)), 100], result.stderr
+        echoed = await box.run(ECHO)
+        assert echoed.value == [True, True], echoed.stderr
         failed = await box.run("await tally.fail()")
         assert (failed.ok, "only its creator" in failed.stderr) == (False, False)

@@ -52,6 +52,8 @@ class LeaseWatch:
         self._number = number
         self._mark = mark
         self._is_marked = self._is_closed = False
+        self._marking = asyncio.Lock()
+        self._next_write_at = 0.0
         self._key = ""
         self._change: asyncio.Task[None] | None = None
 
@@ -63,7 +65,7 @@ class LeaseWatch:
             return True
         if key == self._mark and not self._is_marked:
             try:
-                await engine.commit(Transaction({}, {key: b""}, (), self._number))
+                await self._write_mark()
             except LimitError:  # a full store ends no lease
                 await self._contact.confirm()
                 return True
@@ -71,7 +73,6 @@ class LeaseWatch:
                 if is_refusal(error):
                     return False
                 raise
-            self._is_marked = True
         items, revision = await engine.get([key])
         is_held = bool(items) and items[0].lease == self._number
         if not is_held:
@@ -81,6 +82,16 @@ class LeaseWatch:
             self._key = key
             self._change = asyncio.create_task(self._wait(key, revision), name=f"watch lease {self._number}")
         return is_held
+
+    async def _write_mark(self) -> None:
+        """Write the mark. Nothing charges the holder for that, so its checks cannot cause a write each."""
+        clock = asyncio.get_running_loop().time
+        async with self._marking:
+            if not self._is_marked:
+                await asyncio.sleep(self._next_write_at - clock())
+                self._next_write_at = clock() + MAX_ANSWER_AGE_SECONDS
+                await self._contact.engine().commit(Transaction({}, {self._mark: b""}, (), self._number))
+                self._is_marked = True
 
     def close(self) -> None:
         """Stop for good, because the lease has ended."""
