@@ -131,10 +131,14 @@ async def test_each_loop_has_its_own_http_connections_and_both_share_the_quota()
         await asyncio.gather(close(), there(close))
 
 
-@pytest.mark.parametrize("has_limit", [False, True])
-async def test_leash_of_another_loops_capability_or_limit_raises(has_limit):
-    thing = exported(thread_id, max_concurrent_calls=1) if has_limit else Proxy(hook_of(exported(thread_id)))
-    held = leash(thing)
+async def test_leash_of_another_loops_object_calls_it_there():
+    held = leash(Proxy(hook_of(exported(thread_id))))
+    async with other_loop() as there:
+        assert await there(lambda: call(held)) == thread_id()
+
+
+async def test_leash_of_an_object_with_a_limit_raises_on_a_second_loop():
+    held = leash(exported(thread_id, max_concurrent_calls=1))
     await call(held)
     async with other_loop() as there:
         with pytest.raises(LocalError, match="belongs to an event loop in another thread"):

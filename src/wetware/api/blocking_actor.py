@@ -136,7 +136,6 @@ class BlockingActor(BlockingProxy, Actor["BlockingProcess"]):
         super().__init__(inner)
         self._actor_class = inner._actor_class  # noqa: SLF001 - an actor has no public attribute
         self._actor_process = inner._actor_process  # noqa: SLF001 - as above
-        self._actor_loop = inner._actor_loop  # noqa: SLF001 - as above
         self._stopper = inner._stopper  # noqa: SLF001 - as above
 
     def _process_handle(self) -> BlockingProcess:

@@ -51,6 +51,7 @@ from wetware.errors import LocalError, WetwareError
 if TYPE_CHECKING:
     from wetware.capnp import hooks
     from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message import MessageReader
 
@@ -439,6 +440,9 @@ class _WrappedCapability(Cap):
             return self
         end = inner.resolved()
         return self if end is inner else self.membrane.wrap_or_unwrap(end, inward=self.inward)
+
+    def home_agenda(self) -> CallbackQueue | None:
+        return self.inner.home_agenda()
 
     def original(self) -> Cap | None:
         inner = self.inner.original()

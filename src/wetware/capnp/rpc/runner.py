@@ -42,7 +42,7 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Coroutine
 
-__all__ = ["Runner", "forget_cached_runner", "hook_for", "server_of"]
+__all__ = ["Runner", "foreign_loop_of", "forget_cached_runner", "hook_for", "server_of"]
 
 log: Final = logging.getLogger("wetware.capnp")
 
@@ -77,7 +77,8 @@ class Runner:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.agenda = CallbackQueue(self._wake)
-        self.agenda.runs_elsewhere = self._runs_elsewhere
+        self.agenda.loop = loop
+        self.agenda.is_foreign_thread = self._is_foreign_thread
         self.buffer = memoryview(bytearray(256 << 10))
         self._spare_task: HandlerTask | None = None
         self._scheduled = False
@@ -105,7 +106,10 @@ class Runner:
         """
         return self._ident == threading.get_ident() and self.loop.is_running()
 
-    def _runs_elsewhere(self) -> bool:
+    def _is_foreign_thread(self) -> bool:
+        # A loop can move to another thread, but asking it takes a system call.
+        if threading.get_ident() == self._ident:
+            return False
         return self.loop.is_running() and asyncio._get_running_loop() is not self.loop  # noqa: SLF001 - documented
 
     def _wake(self) -> None:
@@ -228,6 +232,15 @@ def hook_for(server: hooks.ServerBase) -> LocalCap:
         cap = LocalCap(server, runner)
         server._wetware_cap = weakref.ref(cap)  # noqa: SLF001 - the slot is there for this
     return cap
+
+
+def foreign_loop_of(hook: hooks.Hook | None) -> asyncio.AbstractEventLoop | None:
+    """Return the event loop of a capability if it is running in another thread, or else None."""
+    end = None if hook is None else hook.resolved()
+    agenda = end.home_agenda() if isinstance(end, Cap) else None
+    if agenda is None or not agenda.is_foreign_thread():
+        return None
+    return agenda.loop if isinstance(agenda.loop, asyncio.AbstractEventLoop) else None
 
 
 def server_of(hook: hooks.Hook | None) -> Any:

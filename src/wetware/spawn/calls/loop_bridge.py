@@ -1,4 +1,4 @@
-"""Lets another event loop call an actor, as an `AsyncSandbox` does with one that it was granted.
+"""Lets another event loop call an object, as an `AsyncSandbox` does with an actor that it was granted.
 
 A capability belongs to one loop, so only plain data crosses here. Each handle in it gets a bridge of its own.
 
@@ -60,7 +60,7 @@ class _Bridge(HostObject_Server):
         **_unused: object,
     ) -> HostObject_CallResults_Fields:
         if not self.home.is_running():
-            raise BrokenError("the event loop that has started this actor is not running: start it again")
+            raise BrokenError("the event loop of this object is not running: grant it from one that is")
         fields: HostObject_CallParams_Fields = {"method": method, "number": number, "secret": secret}
         fields |= {"arguments": bytes(arguments), "shapes": bytes(shapes)}
         request = self._forward(asyncio.get_running_loop(), fields, [*islice(handles, MAX_HANDLES)])

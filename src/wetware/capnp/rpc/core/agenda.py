@@ -14,7 +14,6 @@ Invariants:
 from __future__ import annotations
 
 from collections import deque
-from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError
@@ -31,6 +30,10 @@ _UNTIMED_CALLBACKS: Final = 2
 
 def _do_nothing() -> None:
     """Do nothing. This is the default `wake` callback, for an owner that calls `run` itself."""
+
+
+def _never() -> bool:
+    return False
 
 
 def foreign_thread_error() -> LocalError:
@@ -50,23 +53,19 @@ class CallbackQueue:
         wake: called when a callback is posted while the queue is not busy; must be safe in a destructor and
             in any thread.
         cpu_clock: if set, limits the time of a run. All calls that waited for a promise are queued at once.
-        runs_elsewhere: if set, returns whether the queue's event loop is running in another thread.
+        loop: its event loop, if any. The core does not use it.
+        is_foreign_thread: returns whether that loop is running in another thread than the caller's.
     """
 
-    __slots__ = ("_thread", "busy", "cpu_clock", "due", "runs_elsewhere", "wake")
+    __slots__ = ("busy", "cpu_clock", "due", "is_foreign_thread", "loop", "wake")
 
     def __init__(self, wake: Callable[[], None] = _do_nothing) -> None:
         self.due: deque[tuple[Callable[[Any], object], Any]] = deque()
         self.busy = False
         self.wake = wake
         self.cpu_clock: Callable[[], float] | None = None
-        self.runs_elsewhere: Callable[[], bool] | None = None
-        self._thread: int = get_ident()
-
-    def is_foreign_thread(self) -> bool:
-        """Return whether the caller would race with the queue's event loop."""
-        # A loop can move to another thread, but asking it takes a system call.
-        return get_ident() != self._thread and self.runs_elsewhere is not None and self.runs_elsewhere()
+        self.loop: object = None
+        self.is_foreign_thread: Callable[[], bool] = _never
 
     def post(self, do: Callable[[Any], object], what: Any) -> None:
         """Queue a call of the function `do` with the argument `what`."""

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.capnp.hooks import Content
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.connection import Connection
 
 __all__ = [
@@ -83,6 +84,10 @@ class Cap(hooks.Hook):
     def resolved(self) -> Cap:
         """Return the capability that this promise has resolved to, or else `self`."""
         return self
+
+    def home_agenda(self) -> CallbackQueue | None:
+        """Return the queue of the event loop to which this capability belongs, if any."""
+        return None if self.connection is None else self.connection.agenda
 
     def original(self) -> Cap | None:
         return None

@@ -87,6 +87,9 @@ class LocalCap(Cap):
         host.agenda.post(host.start, call)
         return call
 
+    def home_agenda(self) -> CallbackQueue:
+        return self.host.agenda
+
     def probe(self) -> Answer:
         return self.send(PROBE_INTERFACE, 0, MessageBuilder())  # a server that queues its calls can delay it
 

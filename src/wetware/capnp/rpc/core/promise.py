@@ -56,6 +56,9 @@ class PromiseBase(Cap):
         self.target = end
         return end
 
+    def home_agenda(self) -> CallbackQueue:
+        return self._agenda
+
     @property
     def is_promise(self) -> bool:
         return self.target is None
