@@ -133,7 +133,7 @@ class _GrantedStore(ExportedObject):
         hook = hook_of(store.capability)
         assert hook is not None, "`narrowed` has returned it"
         # A membrane, because `narrow` returns a handle that has the other methods too.
-        self.store = Membrane(only(_DATA_METHODS | methods(Lease, "end"))).wrap_hook(hook)
+        self.store = Membrane(only(_DATA_METHODS | methods(Lease, "end", "check"))).wrap_hook(hook)
 
     def _granted_capability(self) -> object:
         """See `ForwardingGrant` in `host/process_grants.py`."""
