@@ -75,12 +75,6 @@ class Step:
         return with_notice(self.result, self.notice)
 
 
-def _parse(spec: SessionSpec) -> Options:
-    if (options := parse(Kind.AGENT, spec, "a session")).typed:
-        raise LocalError("an agent's session does not support `typed`: use a `Sandbox` with `capabilities`")
-    return options
-
-
 class AsyncSession:
     """A persistent interpreter with tools, which is restarted if it ends. Use it with `async with`.
 
@@ -98,7 +92,7 @@ class AsyncSession:
         keep: str | None = None,
         **spec: Unpack[SessionSpec],
     ) -> None:
-        options = _parse(spec)
+        options = parse(Kind.AGENT, spec, "a session")
         from wetware.agents.tools import Tools  # a `Sandbox` has none
 
         self._options = with_agent_limits(options, node)
@@ -312,7 +306,7 @@ async def run_single_step(
     node: Node | RemoteNode, source: str, spec: SessionSpec, *, stdin: str, files: Mapping[str, bytes | str]
 ) -> Step:
     """Run a step in a new interpreter that ends with it."""
-    options = _parse(spec)
+    options = parse(Kind.AGENT, spec, "a session")
     if options.installable:  # only a persistent interpreter can add packages
         async with AsyncSession(node, **spec) as session:
             return Step((await session.run(source, stdin=stdin, files=files)).result)

@@ -160,7 +160,6 @@ class AsyncSandbox(SandboxConstructor):
         placement = Placement(cast("Cluster | None", options.cluster), needs_cluster=is_kept)
         self.name = options.name
         self._core = _Core(placement, partial(_start_backend, placement, options))
-        self._typed = options.typed
         self._is_stored = self.name is not None or options.id is not None
         self._may_install = is_kept or bool(options.installable)
 
@@ -231,8 +230,7 @@ class AsyncSandbox(SandboxConstructor):
     ) -> Result:
         """Call a plain or async function that its code has defined, as one step. It sets no variable.
 
-        The result is that of `run`: a failure, or a missing function, gives one that is not `ok`. Values keep
-        their types, unless the sandbox has `typed=False`.
+        The result is that of `run`: a failure, or a missing function, gives one that is not `ok`.
 
         Args:
             name: The global variable that holds the function.
@@ -244,7 +242,6 @@ class AsyncSandbox(SandboxConstructor):
 
         return await call_function(
             lambda source, values: self.run(source, values=values, timeout=timeout),
-            self._typed,
             name,
             args,
             kwargs,
@@ -279,7 +276,6 @@ class AsyncSandbox(SandboxConstructor):
         async def fork(backend: Backend) -> AsyncSandbox:
             copy, core = AsyncSandbox(), _Core(self._core.placement, partial(backend.fork, force=force))
             copy._core, copy._may_install = core, self._may_install
-            copy._typed = self._typed
             await core.open()
             return copy
 

@@ -21,13 +21,12 @@ from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
 from wetware.sandbox.snapshots.saved import NameInUseError
-from wetware.sandbox.typed_runs import typed_request, typed_result
+from wetware.sandbox.typed_runs import with_classes
 from wetware.spawn.options import Options, changed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from wetware.base.guest_protocol.snippet_request import Request
     from wetware.base.typed_values.envelope import Typed
     from wetware.client.remote import RemoteNode
     from wetware.cluster_client import ClusterClient
@@ -285,19 +284,15 @@ class KeptBackend:
             if on_output is not None and (text := decoders[stream].decode(content)):
                 on_output(text)
 
-        request: Request = {"source": source, "values": given.get("values") or {}}
-        if self._typed:
-            request = typed_request(request)
-            source = request["source"]
         result = await (await self.handle()).run(
             Snippet(source, exit_code=True) if type(source) is str else source,
             stdin=given.get("stdin", b""),
-            values=request["values"],
+            values=given.get("values"),
             files=given.get("files"),
             timeout=given.get("timeout"),
             on_output=on_output and pass_on,
         )
-        return typed_result(result, self._typed) if self._typed else result
+        return with_classes(result, self._typed)
 
     async def files(self) -> Files:
         return (await self.handle()).files

@@ -116,7 +116,7 @@ class BlockingActors(Blocking[Actors]):
     __iter__ = None  # or Python would iterate by calling `__getitem__`
 
     def get(
-        self, kind: type | str, *, typed: Typed = True, errors: Collection[type[Exception]] = ()
+        self, kind: type | str, *, typed: Typed = None, errors: Collection[type[Exception]] = ()
     ) -> BlockingActorClass:
         """See `Actors.get`."""
         return BlockingActorClass(self._inner.get(kind, typed=typed, errors=errors))

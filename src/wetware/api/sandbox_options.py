@@ -109,9 +109,8 @@ class SandboxConstructor:
                 used.
             imports: Modules to preload, from the standard library or `packages`, so that processes start
                 faster. They are imported once, in a process without capabilities.
-            typed: With True, variables, results and the values of calls keep their types, or are refused
-                (`docs/reference/values.md`). A list also names the classes of the results' records and enums.
-                An agent's session refuses both.
+            typed: The dataclasses, models, enums and named tuples that results can have. Other ones arrive as
+                stand-ins (`docs/reference/values.md`). True lists none.
             capabilities: Capabilities to grant, by name: Python functions, objects and classes (see
                 `exported`), Cap'n Proto clients and servers, and objects that wrap a client, such as a
                 process or a channel. In a snippet, Python objects become variables, whose calls must be

@@ -30,7 +30,6 @@ from wetware.schema import actors_capnp as wire
 from wetware.spawn.calls.call_errors import checked_errors
 from wetware.spawn.calls.handles import Conventions
 from wetware.spawn.options import Kind, Role, check_values, parse, with_role
-from wetware.work.grant_spec import describe_actor
 from wetware.work.specs import ActorClassSpec
 
 if TYPE_CHECKING:
@@ -197,13 +196,13 @@ class Actors:
     __iter__ = None  # or Python would iterate by calling `__getitem__`
 
     def get(
-        self, kind: type | str, *, typed: Typed = True, errors: Collection[type[Exception]] = ()
+        self, kind: type | str, *, typed: Typed = None, errors: Collection[type[Exception]] = ()
     ) -> ActorClass:
         """Return a class, which need not be registered yet.
 
         Args:
             kind: the class, or the name under which it is registered.
-            typed: whether values keep their types. A list also names the classes of results and events.
+            typed: the classes of the records and enums in results and events.
             errors: the exception classes that keep their class and fields, if `register` has listed them.
         """
         check_values({"typed": typed})
@@ -426,8 +425,7 @@ async def build_deployment(
     capabilities = options.capabilities or {}
     if OWN_CLASS_GRANT in capabilities:
         raise LocalError(f"the capability name {OWN_CLASS_GRANT!r} is reserved: choose another")
-    actor_grants = [variable for variable, held in capabilities.items() if describe_actor(variable, held)]
-    program = await build_program(kind, checked_errors(errors), options, actor_grants)
+    program = await build_program(kind, checked_errors(errors), options, [*capabilities])
     return Deployment(name, program, settings, replicas, where, options.without(with_role(Role.IN_PROGRAM)))
 
 

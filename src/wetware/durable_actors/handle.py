@@ -87,7 +87,7 @@ class Events:
 
 def _building(content: bytes, typed: Typed) -> Steps[object]:
     packed = opened((yield from decoding(content)))
-    return (yield from receiving(packed, typed)) if typed else packed.plain
+    return packed.plain if typed is False else (yield from receiving(packed, typed))
 
 
 class DurableActor:

@@ -109,16 +109,14 @@ def read_only_methods(kind: type) -> list[str]:
     return [name for name in method_names(kind) if getattr(getattr(kind, name), READ_ONLY_MARK, False)]
 
 
-async def build_program(
-    kind: type, errors: Sequence[type], options: Options, actor_grants: Sequence[str]
-) -> bytes:
+async def build_program(kind: type, errors: Sequence[type], options: Options, grants: Sequence[str]) -> bytes:
     """Return the program that runs a class's turns (`guest/turns/program.py`). Raises `WetwareError`."""
     classes = [kind, *map(checked_class, errors)]
     files = files_for_classes(classes, has_packages=bool(options.packages))
     modules = sorted(path.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for path in files)
     names = [[each.__module__, each.__name__] for each in classes]
     main = '__import__("wetware.guest.turns.program").guest.turns.program.main'
-    call = f"{main}({names!a}, {modules!a}, {sorted(actor_grants)!a})\n"
+    call = f"{main}({names!a}, {modules!a}, {sorted(grants)!a})\n"
     # A node that cannot preload them for an isolated process only logs that.
     imports = "".join(f"__import__({each!a})\n" for each in options.imports or ())
     files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + (imports + call).encode()

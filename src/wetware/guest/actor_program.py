@@ -15,6 +15,7 @@ import sys
 from types import MethodType
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.typed_values.calls import RUNS_PLAIN
 from wetware.guest.actor_stop import StopGate
 from wetware.guest.failed_tasks import watch_tasks
 from wetware.guest.runner.ending import exit_code, flush_files
@@ -74,6 +75,7 @@ class _Constructor:
     def configure(self, *, is_typed: bool, can_stop: bool) -> int:  # noqa: ARG002 - 0.5.0 sends it
         """Apply the creator's options, and return its secret."""
         THIS_ACTOR.is_typed = is_typed
+        RUNS_PLAIN[0] = not is_typed  # as a client of 0.5.0 can ask
         THIS_ACTOR.gate = StopGate(self._stopped)
         THIS_ACTOR.secret = draw_secret()
         return THIS_ACTOR.secret

@@ -123,11 +123,11 @@ async def _rehearse() -> None:
     channel = _FakeChannel(fake)
     with _replaced(host, write=channel.write, write_wait_and_read=channel.exchange):
         serving = asyncio.create_task(actor_program.serve())
-        load = Proxy(await fake.offers.get(), typed=False)
+        load = Proxy(await fake.offers.get())
         construct = cast("Proxy", await load([[__name__, Subject.__name__]]))
         await construct.configure(is_typed=True, can_stop=True)
         await construct()
-        subject = Proxy(await fake.offers.get(), typed=True)
+        subject = Proxy(await fake.offers.get())
         for number in range(_CALLS):
             await subject.keep(number)
             await subject.wait({"key": number})

@@ -8,10 +8,9 @@ from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import pack
 from wetware.base.values import plain_data
 from wetware.base.values.plain_values import no_images, to_plain, to_sendable
-from wetware.errors import LocalError, TypedValueError
-from wetware.guest.outcome import MAX_REPR_LENGTH, safe_repr
+from wetware.errors import LocalError
 
-__all__ = ["plain_fields", "typed_fields"]
+__all__ = ["plain_fields", "refusal_fields", "typed_fields"]
 
 _BYTES_PER_ARRAY_ELEMENT: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
@@ -32,19 +31,21 @@ def plain_fields(value: object, max_bytes: int, *, large_numbers: bool, is_store
     return {"value": plain}
 
 
-def typed_fields(value: object, max_bytes: int, *, is_stored: bool) -> dict[str, object]:
-    """Return the value with its shape, or else a refusal. A value that is to be stored raises instead."""
+def typed_fields(value: object, max_bytes: int) -> dict[str, object]:
+    """Return the value with its shape, or else a refusal."""
     try:
+        if isinstance(value, set | frozenset):  # before it is sorted
+            _check_size(value, len(value) * _MIN_BYTES_PER_SET_ITEM, max_bytes)
         sealed = pack(value).sealed()
-        size = len(plain_data.encode(sealed, large_numbers=True))
-        _check_size(value, size, max_bytes)
-        if size > MAX_REPR_LENGTH and not is_stored:  # a program does not pay for a large value's text too
-            return {"value": sealed}
+        _check_size(value, len(plain_data.encode(sealed, large_numbers=True)), max_bytes)
     except Exception as error:  # noqa: BLE001 - as above
-        if is_stored:
-            raise TypedValueError(f"cannot store the result: {_problem(value, error)}") from None
-        sealed = Packed(None, ["refused", _problem(value, error)]).sealed()
-    return {"value": sealed, "repr": safe_repr(value)}
+        return refusal_fields(_problem(value, error))
+    return {"value": sealed}
+
+
+def refusal_fields(problem: str) -> dict[str, object]:
+    """Return the fields for a typed value that cannot be sent. Reading it raises, also in 0.5.0."""
+    return {"value": Packed(None, ["refused", problem]).sealed()}
 
 
 def _check_size(value: object, size: int, max_bytes: int) -> None:

@@ -10,7 +10,6 @@ import sys
 from typing import Any, Final
 
 from wetware.base.guest_protocol import snippet_request
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.values import plain_data
 from wetware.guest import host
 from wetware.guest.snippets import SnippetRunner, read_request
@@ -28,7 +27,6 @@ def warm_up() -> None:
         for source, values in _WARM_UP_SNIPPETS:
             _run(source, values)
         _run_script("print(sum(map(int, input().split())))")
-    IN_TYPED_SNIPPET[0] = None  # or a program that is not a snippet would pass for an untyped one
 
 
 _WARM_UP_ROUNDS: Final = 10
@@ -61,11 +59,12 @@ def _run_script(source: str) -> None:
 def _run(source: str, values: dict[str, object], *flags: str) -> None:
     """Run a warm-up snippet against a fake host, because there is no real one at build time."""
     token = "0" * 32
-    if values:
-        first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
+    if not flags:
+        first = {"token": token, **snippet_request.default_fields(), "source": snippet_request.TYPED_SOURCE}
+        first["values"] = {snippet_request.TYPED_VARIABLE: [source, values]}
         content = plain_data.encode({**first, "capabilities": ["tool"], "version": snippet_request.VERSION})
     else:
-        content = snippet_request.encode(token, source, ["tool"] if "tool" in source else [], flags)
+        content = snippet_request.encode(token, source, [], flags)
     snippet_request.decode(snippet_request.encode_persistent_request(source, token).decode())
     imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)

@@ -35,10 +35,10 @@ from wetware.base.guest_protocol import snippet_request
 from wetware.base.guest_protocol.call_log import CallLog
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.process_calls import Operation
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
-from wetware.base.typed_values.envelope import is_envelope
+from wetware.base.typed_values.calls import RUNS_PLAIN
+from wetware.base.typed_values.envelope import is_envelope, opened
 from wetware.base.values import plain_data
-from wetware.base.values.plain_values import HAS_NOTED_DECIMAL
+from wetware.base.values.plain_values import is_image
 from wetware.errors import LocalError, TypedValueError
 from wetware.guest import (
     attempt,
@@ -76,7 +76,7 @@ from wetware.guest.script import Script
 from wetware.guest.script import input as fast_input
 from wetware.guest.session import granted
 from wetware.guest.snippet_code import VALUE_VARIABLE, compile_snippet
-from wetware.guest.snippet_values import plain_fields, typed_fields
+from wetware.guest.snippet_values import plain_fields, refusal_fields, typed_fields
 from wetware.guest.typed_snippets import PENDING_VALUES, open_request
 from wetware.spawn.calls.handles import HAS_SENT_HANDLES
 from wetware.spawn.output_copy import copying_tasks
@@ -204,10 +204,6 @@ class SnippetRunner:
         finally:
             if self._inline_figures and "matplotlib.pyplot" in sys.modules:
                 figures.finish_step(succeeded=reply is not None)
-        if HAS_NOTED_DECIMAL[0]:  # by a call
-            HAS_NOTED_DECIMAL[0] = False
-            self._short_value = ""
-            reply["sent_decimal"] = True
         return reply
 
     def _run_source(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -254,13 +250,13 @@ class SnippetRunner:
             raise NameError(f"the sandbox has no function {name!r}: first run the code that defines it")
         if not callable(function := variables[name]):
             raise TypeError(f"the sandbox's {name!r} is a {type(function).__name__}, not a function")
-        is_typed = IN_TYPED_SNIPPET[0]
-        IN_TYPED_SNIPPET[0] = has_typed_calls  # its calls of host functions behave as in a snippet
+        was_plain = RUNS_PLAIN[0]
+        RUNS_PLAIN[0] = not has_typed_calls  # as a client of 0.5.0 can ask
         try:
             value = self._evaluate([_CALL_CODE], {"function": function, "args": args, "named": named})
             return self._evaluate([_AWAIT_CODE], {"value": value}) if inspect.isawaitable(value) else value
         finally:
-            IN_TYPED_SNIPPET[0] = is_typed
+            RUNS_PLAIN[0] = was_plain
 
     def _value_fields(self, value: object) -> dict[str, Any]:
         """Return the fields of the reply for a snippet's value."""
@@ -273,7 +269,7 @@ class SnippetRunner:
             return self._converted_value_fields(value)
         if size > self._max_value:
             return {"repr": outcome.safe_repr(value), "too_large": size}
-        if IN_TYPED_SNIPPET[0] and (is_envelope(value) or not outcome.is_unchanged_as_plain_data(value)):
+        if not RUNS_PLAIN[0] and (is_envelope(value) or not outcome.is_unchanged_as_plain_data(value)):
             return self._converted_value_fields(value)
         # A program that gets a large value does not pay for its text too.
         is_shown = self._inline_figures or size <= outcome.MAX_REPR_LENGTH
@@ -302,12 +298,19 @@ class SnippetRunner:
         """Return the fields of the reply for a value that plain data cannot carry as it is."""
         unstarted.note_result(value)
         is_displayed = display.queue_display(value)
-        if IN_TYPED_SNIPPET[0]:
-            return typed_fields(value, self._max_value, is_stored=hints.IS_DURABLE[0])
-        # The stored value of durable work is for a program. A figure is not rendered twice.
-        is_stored = hints.IS_DURABLE[0] and not is_displayed
-        fields = plain_fields(value, self._max_value, large_numbers=self._large_numbers, is_stored=is_stored)
-        describe = outcome.plain_repr if "value" in fields and self._inline_figures else outcome.safe_repr
+        if RUNS_PLAIN[0]:
+            is_stored = hints.IS_DURABLE[0] and not is_displayed
+            fields = plain_fields(
+                value, self._max_value, large_numbers=self._large_numbers, is_stored=is_stored
+            )
+        elif is_displayed and is_image(value):  # it is not rendered twice
+            fields = refusal_fields(
+                f"a value of type {type(value).__name__} is only in the result's `display`"
+            )
+        else:
+            fields = typed_fields(value, self._max_value)
+        is_sent = opened(fields.get("value")).plain is not None
+        describe = outcome.plain_repr if is_sent and self._inline_figures else outcome.safe_repr
         return {**fields, "repr": describe(value)}
 
     def _evaluate_cell(self, source: str, name: str, names: dict[str, object]) -> object:

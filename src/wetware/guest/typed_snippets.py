@@ -1,11 +1,11 @@
-"""The guest's end of the option `typed` (`sandbox/typed_runs.py`)."""
+"""The guest's end of a typed request (`sandbox/typed_runs.py`)."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.guest_protocol.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
+from wetware.base.typed_values.calls import RUNS_PLAIN
 from wetware.base.typed_values.envelope import opened
 from wetware.spawn.calls.received_values import received
 
@@ -22,8 +22,8 @@ def open_request(request: Request, variables: dict[str, object]) -> None:
     """Give a typed request its real source, and define its variables. Raises `TypedValueError`."""
     if "action" in request or not request["source"]:  # the host's own
         return
-    IN_TYPED_SNIPPET[0] = request["source"] == TYPED_SOURCE
-    if IN_TYPED_SNIPPET[0]:
+    RUNS_PLAIN[0] = request["source"] != TYPED_SOURCE and "script" not in request
+    if request["source"] == TYPED_SOURCE:
         source, sent = cast("dict[str, tuple[str, object]]", request["values"]).pop(TYPED_VARIABLE)
         request["source"] = source
         PENDING_VALUES.append(sent)

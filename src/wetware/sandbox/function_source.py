@@ -15,15 +15,12 @@ import builtins
 import contextlib
 import inspect
 import io
-import logging
 import tokenize
-from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.values.declared_fields import conversion_of, hints_of, mentions, signature_of
+from wetware.base.values.declared_fields import signature_of
 from wetware.errors import LocalError
-from wetware.spawn.calls.typed import is_sent_converted
 from wetware.spawn.sent_source.module_source import global_names
 
 if TYPE_CHECKING:
@@ -35,21 +32,18 @@ ITEM_VARIABLE: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
 
 
-def source_with_call(
-    function: Callable[..., Any], argument: str, given: Collection[str] = (), *, typed: object = None
-) -> str:
+def source_with_call(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
     """Return source code that defines and calls `function`, and evaluates to the call's result.
 
     Args:
         function: A `def` or `async def` function.
         argument: The name of the variable to pass to the function.
         given: The names of the other variables that the sandbox defines.
-        typed: The option of that name. Without it, a parameter that would lose its type gets a warning.
 
     Raises:
         LocalError: See `source_of`.
     """
-    source = source_of(function, [argument, *given], typed=typed)
+    source = source_of(function, [argument, *given])
     try:
         signature_of(function).bind(None)
     except TypeError:
@@ -61,13 +55,12 @@ def source_with_call(
     return f"{source}\n{f'await {call}' if inspect.iscoroutinefunction(function) else call}"
 
 
-def source_of(function: Callable[..., Any], given: Collection[str] = (), *, typed: object = None) -> str:
+def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
     """Return the source that defines `function`.
 
     Args:
         function: A `def` or `async def` function.
         given: The names of the variables that the sandbox defines.
-        typed: The option of that name. Without it, a parameter that would lose its type gets a warning.
 
     Raises:
         LocalError: The source is unavailable, or the function is not self-contained.
@@ -103,24 +96,7 @@ def source_of(function: Callable[..., Any], given: Collection[str] = (), *, type
             "sent to the sandbox: import or define it in the function, or pass it in `values` or "
             "`capabilities`"
         )
-    if not typed:
-        _warn_of_converted_parameters(function)
     return source
-
-
-@lru_cache(256)  # once for each function
-def _warn_of_converted_parameters(function: Callable[..., object]) -> None:
-    for name, hint in hints_of(function).items():
-        if name != "return" and (
-            is_sent_converted(hint) or mentions(hint, lambda each: bool(conversion_of(each)))
-        ):
-            logging.getLogger("wetware").warning(
-                "the parameter %s of %s gets plain data, such as a string or a dict, instead of %s: "
-                "pass typed=True, or convert it in the function",
-                name,
-                function.__name__,
-                inspect.formatannotation(hint),
-            )
 
 
 class CheckedSource(str):

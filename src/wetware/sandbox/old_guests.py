@@ -15,7 +15,8 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.guest_protocol.snippet_request import OLD_SWITCHES
+from wetware.base.guest_protocol.snippet_request import OLD_SWITCHES, TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.typed_values.envelope import opened
 from wetware.sandbox.result import replaced
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["STEP_ENVIRONMENT_SOURCE", "background_work_source", "install_ahead_source", "resume_source"]
-__all__ += ["EXIT_CODE_SOURCE", "PACKAGES_SOURCE", "split_reply", "translate"]
+__all__ += ["EXIT_CODE_SOURCE", "PACKAGES_SOURCE", "split_reply", "translate", "without_types"]
 
 _MODULES: Final = "__import__('sys').modules"
 _BACKGROUND_WORK: Final = "wetware.guest.background_work"
@@ -129,6 +130,14 @@ import sys
 if not hasattr(getattr(sys.modules.get("wetware.guest.snippets"), "SnippetRunner", None), "_set_variables"):
     exec(source)
 """
+
+
+def without_types(request: Request) -> Request:
+    """Return the plain form of a typed request (`typed_runs.py`), for an interpreter before 0.4."""
+    match request["source"] == TYPED_SOURCE and request.get("values", {}).get(TYPED_VARIABLE):
+        case [str(source), sent] if isinstance(values := opened(sent).plain, dict):
+            return {**request, "source": source, "values": values}
+    return request
 
 
 def translate(request: Request, extra: str = "") -> Request:

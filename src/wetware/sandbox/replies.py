@@ -19,11 +19,10 @@ from wetware.base.guest_protocol.snippet_request import MAX_TRACEBACK_LENGTH, MA
 from wetware.base.steps import finish, in_steps
 from wetware.base.values import plain_data
 from wetware.base.values.plain_steps import decoding, encoding
-from wetware.base.values.plain_values import warn_of_decimal
 from wetware.errors import LocalError
 from wetware.process.reasons import Limit
 from wetware.sandbox.result import ExceptionInfo
-from wetware.sandbox.result_values import DroppedValue
+from wetware.sandbox.result_values import refused_value
 from wetware.wasm.common.buffers import copy_range
 from wetware.wasm.python.bundle import (
     MAIN_FILE_NAME,
@@ -124,8 +123,6 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the fields of a `Result` that come from the reply."""
     reply = reply or {}
     shown = reply.get("display", ())  # only `extracting_reply` makes a tuple, which it has checked
-    if "sent_decimal" in reply:
-        warn_of_decimal()
     return {
         "value": _value_of(reply) if "repr" in reply else reply.get("value"),
         "value_repr": text if isinstance(text := reply.get("repr"), str) else "",
@@ -137,10 +134,10 @@ def result_fields(reply: Mapping[str, Any] | None) -> dict[str, Any]:
 
 def _value_of(reply: Mapping[str, object]) -> object:
     if "dropped" in reply:
-        return DroppedValue(reported_text(reply, "dropped"))
+        return refused_value(reported_text(reply, "dropped"))
     if "value" in reply or "too_large" in reply:
         return reply.get("value")
-    return DroppedValue(f"{reported_text(reply, 'repr'):.80} is not plain data")  # from a guest before 0.4
+    return refused_value(f"{reported_text(reply, 'repr'):.80} is not plain data")  # from a guest before 0.4
 
 
 def reported_text(reply: Mapping[str, object], field: str) -> str:

@@ -1,19 +1,19 @@
-"""The fields of a `Result` that are built, or that warn, when a program first reads them.
+"""The fields of a `Result` that are built when a program first reads them.
 
-wetware's own code reads them through `plain_field`. So it neither warns nor raises, and a node builds no
-value that it only stores or passes on.
+wetware's own code reads them through `plain_field`. So it never raises, and a node builds no value
+that it only stores or passes on.
 """
 
 from __future__ import annotations
 
-import logging
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.typed_values.envelope import Packed
-from wetware.base.values.plain_values import warn_of_decimal
+from wetware.base.values import plain_data
+from wetware.errors import LocalError
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
@@ -22,15 +22,16 @@ if TYPE_CHECKING:
 
     from wetware.base.typed_values.envelope import Typed
 
-__all__ = ["DroppedValue", "LazyField", "TypedValue", "packed_field", "plain_field", "shown_field"]
-__all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "unread_field", "unread_files"]
+__all__ = ["LazyField", "TypedValue", "packed_field", "plain_field", "shown_field"]
+__all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "refused_value", "unread_field", "unread_files"]
 
-_log: Final = logging.getLogger("wetware")
+_MAX_NOTE_LENGTH: Final = 300
+_FRAME_HEADERS: Final = (b'["pandas","frame"]', b'["pandas","series"]', b'["pandas","index"]')
 
 
 @dataclass
 class TypedValue:
-    """A value that was sent with the option `typed`, by a process with `memory_limit` if that is known."""
+    """A value with its shape, as it was sent by a process with `memory_limit` if that is known."""
 
     packed: Packed
     typed: Typed = True
@@ -40,18 +41,6 @@ class TypedValue:
     def value(self) -> object:
         """The value. Raises `TypedValueError`."""
         return received(self.packed, self.typed, self.memory_limit)
-
-
-@dataclass
-class DroppedValue:
-    """A value that could not be sent without that option. `problem` names its type."""
-
-    problem: str
-
-    @cached_property
-    def value(self) -> None:
-        """None, with a warning."""
-        _log.warning("the value of a result is None, and only `value_repr` describes it: %s", self.problem)
 
 
 class UnreadContent:
@@ -104,11 +93,8 @@ class LazyField:
         if result is None:
             return self
         held = self.slot.__get__(result)
-        if isinstance(held, TypedValue | DroppedValue | UnreadFiles | UnreadContent):
+        if isinstance(held, TypedValue | UnreadFiles | UnreadContent):
             return held.value
-        # Only the `repr` shows this for stored results, and for guests of any version.
-        if self.slot.__name__ == "value" and "Decimal('" in getattr(result, "value_repr", ""):
-            warn_of_decimal()
         return held
 
     def __set__(self, result: object, value: object) -> None:
@@ -134,12 +120,17 @@ def packed_field(result: object, name: str = "value") -> Packed:
         return held.packed
     if isinstance(held, UnreadFiles):
         return Packed(held.value)
-    return Packed(None if isinstance(held, DroppedValue) else held)
+    return Packed(held)
 
 
 def plain_field(result: object, name: str = "value") -> object:
-    """Return a field as plain data."""
-    return packed_field(result, name).plain
+    """Return a field as plain data, or None if it has no such form."""
+    packed = packed_field(result, name)
+    with suppress(LocalError):  # a forged shape can be too deep
+        shape = b"" if packed.shape is None else plain_data.encode(packed.shape)
+        if not any(header in shape for header in _FRAME_HEADERS):
+            return packed.plain
+    return None
 
 
 def shown_field(result: object, name: str) -> str:
@@ -150,7 +141,14 @@ def shown_field(result: object, name: str) -> str:
     return repr(plain_field(result, name))
 
 
+def refused_value(problem: str) -> TypedValue:
+    """Return what a result holds for a value that could not be sent. Reading it raises."""
+    return TypedValue(Packed(None, ["refused", problem]))
+
+
 def dropped_note(result: object) -> str:
-    """Return why a result's value was dropped; usually nothing."""
-    held = unread_field(result)
-    return held.problem if isinstance(held, DroppedValue) else ""
+    """Return why a result's value could not be sent; usually nothing."""
+    match packed_field(result).shape:
+        case ["refused", str(problem)]:
+            return "".join(filter(str.isprintable, problem[:_MAX_NOTE_LENGTH]))
+    return ""

@@ -31,9 +31,8 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
             directories of wheels as `Path`. If a directory is given, the package index (PyPI) is not used.
         imports: Modules to preload, from the standard library or `packages`, so that processes start faster.
             They are imported once, in a process without capabilities.
-        typed: With True, variables, results and the values of calls keep their types, or are refused
-            (`docs/reference/values.md`). A list also names the classes of the results' records and enums. An
-            agent's session refuses both.
+        typed: The dataclasses, models, enums and named tuples that results can have. Other ones arrive as
+            stand-ins (`docs/reference/values.md`). True lists none.
         call_in: Where host functions and tools run: where the "caller" would have called them, in a "thread",
             or on the event loop of the "node". The default is "node", and for tools "thread".
         pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of

@@ -106,13 +106,13 @@ def _is_dirs(given: object) -> bool:
 
 
 def _is_typed(given: object) -> bool:
-    from wetware.base.values.plain_values import HAS_NOTED_DECIMAL  # `ww run` starts without these
+    if given is None or given is True:
+        return True
+    from wetware.base.typed_values.calls import RUNS_PLAIN  # `ww run` starts without these
     from wetware.spawn.calls.received_values import is_named_class
 
-    if given is False:
-        HAS_NOTED_DECIMAL[0] = True
     if not isinstance(given, list | tuple):
-        return given is None or isinstance(given, bool)
+        return given is False and RUNS_PLAIN[0]  # code that 0.5.0 has stored may pass that
     return all(map(is_named_class, given)) and 0 < len({each.__name__ for each in given}) == len({*given})
 
 
@@ -149,7 +149,10 @@ LIMITS: Final = object_or("`Limits` or a mapping, such as {'cpu': '1s'}", dict)
 ENV: Final = Check("a mapping of names to strings", _is_env, "pairs")
 DIRS: Final = Check("a mapping of guest paths to directories, or a list of `Dir`", _is_dirs)
 TYPED: Final = Check(
-    "True, or a list of dataclasses, models, enums or named tuples with distinct names", _is_typed, "switch"
+    "a list of dataclasses, models, enums or named tuples with distinct names. Values always keep their "
+    "types; `wetware.plain` converts one to plain data",
+    _is_typed,
+    "switch",
 )
 INPUT: Final = Check("text or bytes", lambda given: isinstance(given, (bytes, str, bytearray, memoryview)))
 OUTPUT: Final = Check(

@@ -174,21 +174,10 @@ class Options(Values):
         role=Role.FOR_SOURCE,
         kinds=_SOURCE | Kind.ACTORS,
         check=checks.TYPED,
-        doc="With True, variables, results and the values of calls keep their types, or are refused "
-        "(`docs/reference/values.md`). A list also names the classes of the results' records and enums. An "
-        "agent's session refuses both.",
-        forms={
-            Kind.ACTORS: Form(
-                "Whether values keep their types; True by default. A list also names the classes of results.",
-                default=True,
-            ),
-            Kind.SOURCE_WORK: Form(
-                "Whether inputs, results and the values of calls keep their types. If a result cannot, the "
-                "work fails.",
-                "bool",
-            ),
-        },
-        flag=Flag("--typed", "Keep the types of inputs and results, such as dates."),
+        doc="The dataclasses, models, enums and named tuples that results can have. Other ones arrive as "
+        "stand-ins (`docs/reference/values.md`). True lists none.",
+        forms={Kind.SOURCE_WORK: Form("Has no effect: values always keep their types.", "bool")},
+        flag=Flag("--typed", "Has no effect: values always keep their types."),
     )
 
     # --- grants and the environment ---

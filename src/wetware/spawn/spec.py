@@ -73,7 +73,8 @@ class ActorSpec(TypedDict, total=False):
     """The options of every `actor`, beside those of `spawn`.
 
     Attributes:
-        typed: Whether values keep their types; True by default. A list also names the classes of results.
+        typed: The dataclasses, models, enums and named tuples that results can have. Other ones arrive as
+            stand-ins (`docs/reference/values.md`). True lists none.
         errors: The exception classes that keep their class and fields, in both directions.
         stop_timeout: How long the actor may finish its calls and clean up, when its block, its supervisor, or
             its node or client stops it: seconds, or text such as "30s". The default is 5 seconds; 0 kills at

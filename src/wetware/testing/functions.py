@@ -88,15 +88,14 @@ async def run_function(
         source, name = function, last_function_name(function)
     elif inspect.isfunction(function):
         source, name = (
-            source_of(function, [*variables, *BUILT_IN_NAMES], typed=options.typed),
+            source_of(function, [*variables, *BUILT_IN_NAMES]),
             function.__name__,
         )
     else:
         raise LocalError(f"cannot run {function!r:.80}: pass a function or its source code")
     if isinstance(answers, str | dict):
         raise LocalError(f"`answers` must be a list with one answer for each question, not {answers!r:.80}")
-    if options.typed:
-        arguments = tuple(pack(each).sealed() for each in arguments)
+    arguments = tuple(pack(each).sealed() for each in arguments)
     async with Session(node, options) as session:
         await session.run(_SKIP_SNIPPET, values={"__seconds": 0.0}, timeout=PRACTICALLY_INFINITE_SECONDS)
         await session.import_built_ins([each for each in BUILT_IN_NAMES if each not in variables])

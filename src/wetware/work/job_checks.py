@@ -184,7 +184,7 @@ async def source_of(program: object, options: Options, *, fetch: bool) -> tuple[
     """Return a queue's program as source code, or as the content and the suffix of a program file."""
     if inspect.isfunction(program):
         variables = [*(options.values or ()), *(options.capabilities or ())]
-        source = source_with_call(program, ITEM_VARIABLE, variables, typed=options.typed)
+        source = source_with_call(program, ITEM_VARIABLE, variables)
         return source, ""
     if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)

@@ -18,7 +18,7 @@ from wetware.base.versions import readable_fields
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Exited, Limit
-from wetware.sandbox.result_values import DroppedValue, TypedValue, dropped_note, packed_field
+from wetware.sandbox.result_values import TypedValue, dropped_note, packed_field, refused_value
 from wetware.schema.process_capnp import ExitReason as WireReason
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.process_info import exit_reason_fields, reason_of
@@ -168,11 +168,11 @@ async def pack_result(
         account: the account whose turns the encoding takes.
     """
     reason, large = result.reason, ""
-    packed = packed_field(result)
+    value = packed_field(result).sealed()
     stderr = result.stderr_bytes
     if problem := dropped_note(result):
         stderr += b"%b%b\n" % (_DROPPED_NOTE, problem.encode())
-    parts: dict[str, Any] = {"value": packed.sealed(), "display": result.display, "files": dict(result.files)}
+    parts: dict[str, Any] = {"value": value, "display": result.display, "files": dict(result.files)}
     if part := await encode_result_blob(**parts, account=account):
         parts = {}
         try:
@@ -231,9 +231,7 @@ def unpack(content: bytes) -> dict[str, Any]:
     if found["value"] is None and found.get("value_repr"):
         _, note, problem = found["stderr_bytes"].rpartition(_DROPPED_NOTE)
         if note:
-            found["value"] = DroppedValue(
-                "".join(filter(str.isprintable, problem[:300].decode(errors="replace")))
-            )
+            found["value"] = refused_value(problem[:300].decode(errors="replace"))
     encoded = found["reason"]
     found["reason"] = (
         _SUCCESS_REASON if encoded == _ENCODED_SUCCESS else reason_of(WireReason.read(encoded), "")

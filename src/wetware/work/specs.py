@@ -61,8 +61,7 @@ class SourceWorkSpec(CommonWorkSpec, total=False):
         packages: The requirements that the source may import.
         imports: Modules to preload, from the standard library or `packages`, so that processes start faster.
             They are imported once, in a process without capabilities.
-        typed: Whether inputs, results and the values of calls keep their types. If a result cannot, the work
-            fails.
+        typed: Has no effect: values always keep their types.
     """
 
     values: Mapping[str, object] | None

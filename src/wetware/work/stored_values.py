@@ -1,6 +1,7 @@
 """The items, arguments, answers and variables of durable work, as the store keeps them.
 
-Each is plain data, in an envelope if the work has the option `typed`. A node only passes it on.
+Each is plain data, in an envelope if it has other types. A node only passes it on. Work that was stored
+without `typed`, as before 0.6, gets only the plain data, because its code expects that.
 """
 
 from __future__ import annotations
@@ -9,23 +10,27 @@ import asyncio
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from wetware.base.steps import Place, finish, in_steps
+from wetware.base.steps import Place, in_steps
 from wetware.base.typed_values.envelope import Packed, is_envelope, opened
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.uninterrupted import uninterrupted
-from wetware.base.values.plain_values import to_sendable
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Sequence
+    from collections.abc import Collection, Sequence
 
     from wetware.base.steps import Steps
 
-__all__ = ["for_function", "for_program", "stored_value", "stored_values"]
+__all__ = ["for_function", "for_program", "stored_plain", "stored_value", "stored_values"]
 
 
-def stored_value(value: object, *, typed: bool) -> object:
-    """Convert a value for the store. With `typed`, raises `TypedValueError`."""
-    return (pack(value) if typed else Packed(to_sendable(value))).sealed()
+def stored_value(value: object) -> object:
+    """Convert a value for the store. Raises `TypedValueError`."""
+    return pack(value).sealed()
+
+
+def stored_plain(stored: object) -> object:
+    """Return a stored value as it was stored without `typed`."""
+    return Packed(opened(stored).plain).sealed()
 
 
 def for_program(stored: object, *, typed: bool) -> object:
@@ -40,28 +45,22 @@ def for_function(arguments: Sequence[object], *, typed: bool) -> object:
     return [opened(each).plain if is_envelope(each) else each for each in arguments]
 
 
-async def stored_values(
-    values: Sequence[object], typed: bool | Callable[[], Awaitable[bool]], guest_of: str | None
-) -> list[object]:
+async def stored_values(values: Sequence[object], guest_of: str | None) -> list[object]:
     """Convert values for the store.
 
     Args:
         values: the values.
-        typed: the option, or a function that reads it. Plain data needs no such request.
         guest_of: the account whose guest has sent the values, and whose turns this takes; None for a
             program's own values.
     """
-    steps = _checking_all(values)
-    is_plain = finish(steps) if guest_of is None else await in_steps(steps, 0, None, guest_of)
-    if is_plain and guest_of is not None:
-        return list(values)
-    is_typed = not is_plain and (await typed() if callable(typed) else typed)
 
     def convert() -> list[object]:
-        return [stored_value(each, typed=is_typed) for each in values]
+        return [stored_value(each) for each in values]
 
     if guest_of is None:
         return convert()
+    if await in_steps(_checking_all(values), 0, None, guest_of):
+        return list(values)
     with closing(Place((guest_of, "stored values"))) as place:  # or one account could occupy all threads
         await place.wait()
         return await uninterrupted(asyncio.to_thread(convert))

@@ -1,4 +1,4 @@
-"""The option `typed`: a value travels as plain data, with a shape beside it that restores its types.
+"""A value travels as plain data, with a shape beside it that restores its types.
 
 A shape describes a *column*, which is a list of values, so that many similar rows need only one description:
 
@@ -15,6 +15,7 @@ Stored work contains shapes, so their meaning must never change.
 Nodes store and forward both parts (`envelope.py`), and only the final receiver builds the value. `packing.py`
 takes a value apart, and `unpacking.py` builds it within the bounds of `budget.py`. Those two handle
 built-in containers, enums and records themselves; `containers.py`, `scalars.py`, `arrays.py` and `frames.py`
-have the other types. `stand_ins.py` replaces the classes that a receiver has not named. Calls use `calls.py`,
+have the other types. `nearest.py` replaces the types that cannot be sent, `stand_ins.py` the classes that a
+receiver has not named, and `without_libraries.py` those that it cannot import. Calls use `calls.py`,
 snippets `sandbox/typed_runs.py`, and durable work `work/stored_values.py`.
 """

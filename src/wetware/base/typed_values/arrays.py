@@ -42,9 +42,9 @@ def dtype_named(name: str) -> np.dtype:
 
 
 def split(value: np.ndarray | np.generic) -> tuple[Header, object] | None:
-    """Return the header and the part of one of numpy's values, or None if it cannot be sent."""
+    """Return the header and the part of one of numpy's values, or None if it cannot keep its type."""
     is_array = type(value) is np.ndarray
-    if not (is_array or isinstance(value, np.generic)):
+    if not (is_array or isinstance(value, np.generic)) or value.dtype.kind in "VT":
         return None
     is_raw = _count_as_raw(value)
     if value.size > MAX_ARRAY_ITEMS and not is_raw:

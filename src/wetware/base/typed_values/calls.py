@@ -19,11 +19,13 @@ if TYPE_CHECKING:
     from wetware.base.steps import Steps
     from wetware.base.typed_values.unpacking import Unpacker
 
-__all__ = ["IN_TYPED_SNIPPET", "decode_call", "encode_typed_call", "explained", "take_shape"]
+__all__ = ["COMPONENT_REFUSAL", "RUNS_PLAIN", "decode_call", "encode_typed_call", "explained", "take_shape"]
 __all__ += ["typed_call_data", "unpacking_arguments"]
 
-IN_TYPED_SNIPPET: Final[list[bool | None]] = [None]
-"""In a guest, whether the latest snippet has the option, so that all its calls have it. None without one."""
+RUNS_PLAIN: Final = [False]
+"""In a guest, whether its code expects plain data, because a version before 0.6 has stored or sent it."""
+COMPONENT_REFUSAL: Final = "with `typed`, a component takes only plain data: use lists and dicts"
+"""A component's reply to a call with a shape. Callers recognize it, so it must never change."""
 _REFUSALS: Final = frozenset(
     {"keywords must be strings", *(f"the argument {key} is unknown, or is given twice" for key in (None, 0))}
 )
@@ -76,7 +78,5 @@ def unpacking_arguments(
 def explained(message: str) -> str:
     """Return the error message of a typed call, with the cause if its receiver is too old."""
     if message in _REFUSALS:
-        return (
-            "the receiver of this call does not support `typed`: it is a component, or an old saved session"
-        )
+        return "the receiver of this call takes only plain data: it is a component, or an old saved session"
     return message

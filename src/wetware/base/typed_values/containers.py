@@ -6,8 +6,6 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.errors import TypedValueError
-
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
@@ -23,8 +21,8 @@ _FACTORIES: Final[dict[object, type | None]] = {
 """The factories of a `defaultdict` that can be sent. A receiver calls one on each missing key."""
 
 
-def split(value: object) -> tuple[Header, list[object] | dict[object, object]]:
-    """Return the header and the part of a value of one of the `TYPES`. Raises `TypedValueError`."""
+def split(value: object) -> tuple[Header | None, list[object] | dict[object, object]]:
+    """Return the header and the part of a value of one of the `TYPES`."""
     if isinstance(value, deque):
         return ("deque", value.maxlen), list(value)
     part = dict(cast("Mapping[object, object]", value))
@@ -33,10 +31,7 @@ def split(value: object) -> tuple[Header, list[object] | dict[object, object]]:
     for name, factory in _FACTORIES.items():
         if value.default_factory is factory:
             return ("defaultdict", cast("str | None", name)), part
-    raise TypedValueError(
-        f"a defaultdict with the factory {value.default_factory!r:.60} cannot be sent: convert it to a dict, "
-        "or use list, dict, set, int, float or str as its factory"
-    )
+    return None, part  # a receiver cannot run its factory
 
 
 def builder_of(header: Sequence[object]) -> Callable[..., object]:
@@ -61,4 +56,5 @@ def _deque_of(limit: int | None, items: Sequence[object]) -> deque[object]:
 
 def like(original: object, part: object) -> object:
     """Return a collection of the same kind as `original`, with the items of a list or a dictionary."""
-    return builder_of(split(original)[0])(part)
+    header, _ = split(original)
+    return part if header is None else builder_of(header)(part)

@@ -13,7 +13,7 @@ from wetware.base.typed_values.stand_ins import StandIn
 __all__ = ["KEY", "MAX_DEPTH", "Header", "Packed", "Typed", "is_envelope", "opened"]
 
 Typed: TypeAlias = bool | Sequence[type] | None
-"""The values of the option. A list names the classes of records and enums."""
+"""The option, whose list names the classes of records and enums. Only wetware sets False, for plain data."""
 Header: TypeAlias = tuple[str | int | None, ...]
 """The name of a type, and the details that many of its values share, such as a time zone."""
 

@@ -13,6 +13,7 @@ import numpy as np
 import pandas as pd
 
 from wetware.base.typed_values.arrays import dtype_named, from_buffer, from_items
+from wetware.base.typed_values.scalars import zone_key
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:
@@ -79,8 +80,14 @@ def _split_column(column: pd.Series | pd.Index | np.ndarray) -> list[object]:
         case pd.StringDtype():
             return ["text", dtype.na_value is pd.NA, array.to_numpy(object, na_value=None).tolist()]
         case pd.CategoricalDtype():
-            return ["category", dtype.categories, bool(dtype.ordered), _split_column(array.codes)]
+            if not dtype.ordered:  # or a filtered frame would show the values of all other rows
+                array = array.remove_unused_categories()
+            return ["category", array.categories, bool(dtype.ordered), _split_column(array.codes)]
         case pd.DatetimeTZDtype():
+            if zone_key(dtype.tz) is None and dtype.tz.utcoffset(None) is None:  # it has no single offset
+                raise TypedValueError(
+                    f"the time zone {dtype.tz!r:.80} cannot be sent: use `zoneinfo.ZoneInfo(name)`"
+                )
             return ["zoned", dt.time(tzinfo=dtype.tz), _split_column(array.tz_convert(None))]
         case pd.PeriodDtype():
             return ["period", _listed_frequency(array.freqstr), _split_column(array.asi8)]

@@ -2,13 +2,14 @@
 
 Invariants:
 
-1. Only the listed classes are sent, and none of their subclasses, except records and enums.
-2. Only the fields that would be sent without the option are sent (`base/values/declared_fields.py`).
+1. Only the listed classes, records and enums keep their type. `nearest.py` says which others are sent.
+2. Only the fields of the value's plain form are sent (`base/values/declared_fields.py`).
 3. The plain data shares no list or dictionary with the value, unless that contains a `Packed`.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from contextvars import ContextVar
 from enum import Enum
 from functools import lru_cache, partial
@@ -17,9 +18,10 @@ from typing import TYPE_CHECKING, Final, NoReturn, TypeVar, cast
 
 from wetware.base.typed_values import containers, scalars
 from wetware.base.typed_values.envelope import MAX_DEPTH, Packed
+from wetware.base.typed_values.nearest import nearest
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name, unset_keys
 from wetware.base.values.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
-from wetware.base.values.plain_data import restore_key
+from wetware.base.values.plain_data import refusal_of, restore_key
 from wetware.base.values.plain_values import MAX_ARRAY_ITEMS, convert_record, no_images, to_plain
 from wetware.errors import TypedValueError
 
@@ -31,7 +33,7 @@ if TYPE_CHECKING:
 
     _Column = tuple[Sequence[object], object]
     """The plain data of several values, and their shape."""
-    _Splitter = Callable[[object], tuple[Header, object] | None]
+    _Splitter = Callable[[object], tuple[Header | None, object] | None]
 
 __all__ = ["RAW_ARRAY_BYTES", "SCALAR_TYPES", "pack", "with_raw_arrays"]
 
@@ -40,7 +42,6 @@ _T = TypeVar("_T")
 SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 _MAX_FIELDS: Final = 64
 _TOO_DEEP: Final = "the data is nested too deeply, or contains itself"
-_REMEDIES: Final = {"PosixPath": "a `PurePosixPath`", "bytearray": "bytes"}
 
 RAW_ARRAY_BYTES: Final[ContextVar[int | None]] = ContextVar("raw_array_bytes", default=None)
 """How many more bytes of arrays may be raw although they could be lists; None if all must become lists."""
@@ -64,6 +65,10 @@ def pack(value: object, declared: Declared | None = None) -> Packed:
     try:
         (plain,), shape = _pack_column([_selected(value, declared) if declared else value], 0)
     except RecursionError:
+        with suppress(RecursionError, ValueError):  # the latter from comparing an array
+            # Plain data has no shape, and so may be deeper than one.
+            if (plain := to_plain(value, MAX_ARRAY_ITEMS, no_images, declared)) == value:
+                return Packed(plain)
         raise TypedValueError(_TOO_DEEP) from None
     except HintMismatchError as error:
         raise TypedValueError(str(error)) from None
@@ -71,9 +76,7 @@ def pack(value: object, declared: Declared | None = None) -> Packed:
 
 
 def _refuse(value: object) -> NoReturn:
-    name = type(value).__name__
-    remedy = _REMEDIES.get(name, "a list, a dict, a record or text")
-    raise TypedValueError(f"a value of type {name} cannot be sent with its type: convert it to {remedy}")
+    raise TypedValueError(refusal_of(value))
 
 
 def _pack_column(values: Sequence[object], depth: int) -> _Column:
@@ -102,11 +105,14 @@ def _pack_column(values: Sequence[object], depth: int) -> _Column:
     if kind is Packed:
         packed = cast("Sequence[Packed]", values)
         return [each.plain for each in packed], _mixed(range(len(packed)), [each.shape for each in packed])
-    if issubclass(kind, str) and scalars.full_name(kind).startswith("sqlalchemy."):  # the names of columns
-        return [*map(str.__str__, cast("Sequence[str]", values))], None
     split = _splitter_of(kind)
-    headers, parts = zip(*[split(each) or _refuse(each) for each in values], strict=True)
+    headers, parts = zip(*[split(each) or _replaced(each) for each in values], strict=True)
     return _pack_groups(parts, headers, depth + 1)
+
+
+def _replaced(value: object) -> tuple[None, object]:
+    """Return what is sent in place of a value that cannot keep its type. It needs no header."""
+    return _refuse(value) if (found := nearest(value)) is value else (None, found)
 
 
 def _mixed(indexes: Iterable[int], shapes: list[object]) -> object:
@@ -173,7 +179,7 @@ def _splitter_of(kind: type) -> _Splitter:
     return cast("_Splitter", scalars.SPLITTERS.get(name, _split_container))
 
 
-def _split_container(value: object) -> tuple[Header, object] | None:
+def _split_container(value: object) -> tuple[Header | None, object] | None:
     if type(value) is tuple:
         return ("tuple",), list(value)
     if type(value) in (set, frozenset):
@@ -209,7 +215,7 @@ def _fields_of_row(value: object) -> tuple[str, ...] | None:
 
 
 def _sorted(items: Collection[object]) -> list[object]:
-    """Order a set as without the option. A repeated call must have the same arguments."""
+    """Order a set like its plain form. A repeated call must have the same arguments."""
     plain = partial(to_plain, max_items=MAX_ARRAY_ITEMS, image=no_images)
     try:
         return sorted(items, key=plain)
@@ -233,6 +239,8 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return value
     if isinstance(value, Enum | EnumMember) and declared.takes_as_record(value):
         return _selected(value.value, declared)  # its own `name` is not the record's
+    if _is_replaced(value) and (found := nearest(value)) is not value:
+        return _selected(found, declared)
     if isinstance(value, set | frozenset):
         return _like(value, _selected(list(value), declared))
     if kind in containers.TYPES:
@@ -246,6 +254,12 @@ def _selected(value: object, declared: Declared | None = None) -> object:
     if not declared.names_class(kind):  # a frame has all its columns, although the hint is `list[User]`
         raise declared.mismatch(kind)
     return value
+
+
+def _is_replaced(value: object) -> bool:
+    """Return whether a value that is no record may be sent as another type."""
+    is_listed = type(value) in (list, dict, tuple, set, frozenset) or type(value) in containers.TYPES
+    return not (is_listed or isinstance(value, Enum | EnumMember) or _fields_of_row(value) is not None)
 
 
 def _meant(value: object, declared: Declared | None) -> object:
@@ -276,12 +290,9 @@ def _unset_keys_of(record: object) -> Sequence[str]:
 def _like(original: object, parts: object, record: object = None) -> object:
     """Return the selected items or fields of a container or a record, as a value that stands for it."""
     if type(parts) in SCALAR_TYPES:  # from a model's serializer
-        if parts is not None and scalars.full_name(type(original)) in scalars.SPLITTERS:
-            raise HintMismatchError(
-                f"a model's serializer turns a {type(original).__name__} into a {type(parts).__name__}: "
-                'give it `when_used="json"`, or send `model_dump()`'
-            )
         return parts
+    if _is_replaced(original):
+        original = nearest(original)
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
     if type(original) in containers.TYPES and isinstance(parts, list | dict):

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.envelope import Header
 
 __all__ = ["MAX_TEXT_LENGTH", "SPLITTERS", "full_name", "is_bounded", "join_duration", "parser_of"]
-__all__ += ["zone_keys"]
+__all__ += ["zone_key", "zone_keys"]
 
 MAX_TEXT_LENGTH: Final = 4300
 _MAX_EXACT_DAYS: Final = 10_000
@@ -44,13 +44,10 @@ def _bounded(number: Decimal) -> Decimal:
     return number
 
 
-def _zone_key(zone: dt.tzinfo | None) -> str | None:
-    """Return the key of a `ZoneInfo`, or None for a fixed offset. Raises for any other zone."""
-    if type(zone).__name__ == "ZoneInfo" and (key := getattr(zone, "key", None)):
-        return str(key)
-    if zone is None or zone.utcoffset(None) is not None:
-        return None
-    raise TypedValueError(f"the time zone {zone!r:.80} cannot be sent: use `zoneinfo.ZoneInfo(name)`")
+def zone_key(zone: dt.tzinfo | None) -> str | None:
+    """Return the key of a `ZoneInfo`, or None for any other zone."""
+    key = getattr(zone, "key", None) if type(zone).__name__ == "ZoneInfo" else None
+    return str(key) if key else None
 
 
 @cache
@@ -72,7 +69,7 @@ def zone_keys() -> set[str]:
 
 
 def _split_moment(value: dt.datetime | dt.time) -> tuple[Header, object]:
-    key = _zone_key(value.tzinfo)
+    key = zone_key(value.tzinfo)
     return (type(value).__name__, key, None if key else value.tzname(), value.fold), value.isoformat()
 
 
@@ -108,17 +105,17 @@ def _split_date(value: dt.date) -> tuple[Header, object]:
     return ("date",), value.isoformat()
 
 
-SPLITTERS: Final[dict[str, Callable[[Never], tuple[Header, object]]]] = {
+SPLITTERS: Final[dict[str, Callable[[Never], tuple[Header, object] | None]]] = {
     "datetime.date": _split_date,
     "datetime.datetime": _split_moment,
     "datetime.time": _split_moment,
     "datetime.timedelta": _split_duration,
-    "decimal.Decimal": lambda value: (("decimal",), str(_bounded(value))),
+    "decimal.Decimal": lambda value: (("decimal",), str(_bounded(value))) if value.is_finite() else None,
     "uuid.UUID": lambda value: (("uuid",), str(value)),
     "pathlib.PurePosixPath": lambda value: (("posix path",), str(value)),
     "pathlib.PureWindowsPath": lambda value: (("windows path",), str(value)),
 }
-"""By `full_name`. A subclass would lose its type, so it has none."""
+"""By `full_name`. A subclass has none, and is replaced (`nearest.py`)."""
 
 
 def parser_of(header: object) -> Callable[[str], object] | None:

@@ -21,7 +21,7 @@ class StandIn:
     __slots__ = ()
 
     def __plain__(self) -> object:
-        """Return what is sent without the option."""
+        """Return its plain form."""
         raise NotImplementedError
 
 

@@ -30,6 +30,8 @@ __all__ = [
     "encode",
     "encode_converted",
     "from_json_object",
+    "plain",
+    "refusal_of",
     "restore_key",
     "scan",
 ]
@@ -81,9 +83,22 @@ def encode_converted(value: object) -> bytes:
     return encode(to_sendable(value))
 
 
+def plain(value: object) -> object:
+    """Return a value as plain data, as JSON output has it: a tuple as a list, a date or a decimal as text.
+
+    A record becomes a dictionary, and an enum's member its value (`docs/reference/values.md`).
+
+    Raises:
+        LocalError: the value has no plain form, such as a `DataFrame`.
+    """
+    from wetware.base.values.plain_values import to_sendable
+
+    return decode(encode(to_sendable(value), large_numbers=True))
+
+
 _ADVICE: Final = {
     "ndarray": f"; a large array is not converted, so send a blob, or {LARGE_VALUE_ADVICE}",
-    **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`, or pass typed=True"),
+    **dict.fromkeys(("DataFrame", "Series"), ", such as the result of its `to_dict`"),
     **dict.fromkeys(("function", "method"), "; in a call, pass it as a direct argument, or use `exported`"),
     **dict.fromkeys(
         ("generator", "async_generator"), "; it streams only as a call's whole result or argument"
@@ -117,10 +132,15 @@ def _to_json_value(value: object) -> object:
             f"a handle ({type(value).__name__.lstrip('_')}) is not plain data, and travels only in calls: "
             "grant it in `capabilities`, or send the capability's name in the `cap_store`"
         )
+    raise TypedValueError(refusal_of(value))
+
+
+def refusal_of(value: object) -> str:
+    """Return the message for a value whose type cannot be sent."""
     advice = _ADVICE.get(type(value).__name__, "")
     if hasattr(type(value), "METHODS"):  # of a schema
         advice = "; to pass this capability in a call, wrap it in `wetware.Proxy`"
-    raise LocalError(
+    return (
         f"a value of type {type(value).__name__} is not plain data; use strings, numbers, bytes, lists or "
         f"mappings{advice}"
     )

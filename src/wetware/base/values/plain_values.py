@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
 __all__ += ["IMAGE_KEY"]
-__all__ += ["HAS_NOTED_DECIMAL", "DecimalText", "convert_record", "marking_decimals", "warn_of_decimal"]
+__all__ += ["DecimalText", "as_built_in", "convert_record", "is_image", "is_instance_of", "marking_decimals"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -47,8 +47,6 @@ _SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes, type(None)})
 IMAGE_KEY: Final = "$wetware.image"
 _PNG_COLOUR_TYPES: Final = {"L": 0, "RGB": 2, "RGBA": 6}
 """The modes in which images are sent. A pixel has one byte for each letter."""
-HAS_NOTED_DECIMAL: Final = [False]
-"""Whether this program knows that decimals become text. A guest leaves the warning to its host."""
 
 
 class DecimalText(str):
@@ -57,22 +55,14 @@ class DecimalText(str):
     __slots__ = ()
 
 
-def warn_of_decimal(*, also_in_guests: bool = False) -> None:
-    """Say once that a decimal has become text."""
-    if not HAS_NOTED_DECIMAL[0] and (also_in_guests or sys.platform != "wasi"):
-        importlib.import_module("logging").getLogger("wetware").warning(
-            "a Decimal was sent as text, to which `+` appends and which `<` compares by its characters: "
-            "pass typed=True to keep its type, or typed=False to accept that"
-        )
-    HAS_NOTED_DECIMAL[0] = True
-
-
-def _as_built_in(value: Any, max_items: int = MAX_ARRAY_ITEMS) -> Any:
+def as_built_in(value: Any, max_items: int = MAX_ARRAY_ITEMS) -> Any:
     """Return one of the standard library's other collections as a list or a dict, and anything else as is."""
-    if type(value) in (MappingProxyType, ChainMap, UserDict):
+    if type(value) in (MappingProxyType, ChainMap, UserDict) or is_instance_of(
+        value, "builtins", "frozendict"
+    ):
         return dict(value)
     is_view = isinstance(value, KeysView | ValuesView | ItemsView)
-    if is_view or type(value) in (deque, range, UserList) or _is_instance_of(value, "array", "array"):
+    if is_view or type(value) in (deque, range, UserList) or is_instance_of(value, "array", "array"):
         with suppress(OverflowError):  # from the length of a range
             return list(value) if len(value) <= max_items else value
     return value
@@ -119,9 +109,9 @@ def _keep_sent_fields(
             return rebuild(chosen, sent, value)
     original = value
     if not isinstance(value, dict | list | tuple):  # or a deque would hide its records from the rules below
-        value = _as_built_in(value)
+        value = as_built_in(value)
     if not isinstance(dumped, dict | list | tuple):
-        dumped = _as_built_in(dumped)
+        dumped = as_built_in(dumped)
     if isinstance(value, dict) and isinstance(dumped, dict) and dumped.keys() <= value.keys():
         parts = declared.entries_of(value) if declared else {key: (value[key], None) for key in dumped}
         kept = {
@@ -142,7 +132,7 @@ def _keep_sent_fields(
     items = (
         dumped.values() if isinstance(dumped, dict) else dumped if isinstance(dumped, list | tuple) else ()
     )
-    if any(isinstance(_as_built_in(item), dict | list | tuple) for item in items):
+    if any(isinstance(as_built_in(item), dict | list | tuple) for item in items):
         raise ValueError("a serializer has rearranged what may be records, so their extras cannot be found")
     return convert(dumped, declared=declared if isinstance(value, dict | set | frozenset) else None)
 
@@ -188,7 +178,7 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
             return to_plain(value.value, max_items, image, inner)
         case "stand-in":
             return to_plain(value.__plain__(), max_items, image, declared)
-        case None if (built_in := _as_built_in(value, max_items)) is not value:
+        case None if (built_in := as_built_in(value, max_items)) is not value:
             return to_plain(built_in, max_items, image, declared)
         case "row" | None if declared and declared.takes_as_record(value):
             return _convert_declared(value, max_items, image, declared)
@@ -221,7 +211,7 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
     return value
 
 
-def _is_instance_of(value: object, module: str, *names: str) -> bool:
+def is_instance_of(value: object, module: str, *names: str) -> bool:
     """Return whether a value is an instance of the named classes, without importing their module."""
     found = sys.modules.get(module)
     return isinstance(value, tuple(kind for name in names if (kind := getattr(found, name, None))))
@@ -258,17 +248,15 @@ def to_plain(
             for key, item in value.items()
         }
         return converted if len(converted) == len(value) else value  # two keys must not become one
-    if _is_instance_of(value, "numpy", "generic", "ndarray") and value.size <= max_items:
+    if is_instance_of(value, "numpy", "generic", "ndarray") and value.size <= max_items:
         # `tolist` would turn times with nanoseconds into integers
         plain = value.astype(str).tolist() if value.dtype.kind in "Mm" else value.tolist()
         return value if type(plain) is type(value) else to_plain(plain, max_items, image, declared)
-    if _is_instance_of(value, "datetime", "date", "time"):
+    if is_instance_of(value, "datetime", "date", "time"):
         return value.isoformat()
     if image is not no_images and (pixels := _pixels_of(value)) is not None:
         return image(*pixels)
-    if _is_instance_of(value, "decimal", "Decimal"):
-        if image is _to_png:  # an agent's tools have no option, and a result warns when it is read
-            warn_of_decimal()
+    if is_instance_of(value, "decimal", "Decimal"):
         return DecimalText(value) if image is marking_decimals else str(value)
     is_kept = isinstance(value, str | int | float | bytes)  # as `plain_data.encode` has them
     return value if is_kept else _convert_object(value, max_items, image, declared)
@@ -282,14 +270,19 @@ def _to_plain_dict_key(key: Any, max_items: int, image: _ImageConverter) -> Any:
     return key if isinstance(plain, dict) else plain  # a record cannot be a key
 
 
+def is_image(value: object) -> bool:
+    """Return whether a value is a pillow image or a matplotlib figure."""
+    return is_instance_of(value, "PIL.Image", "Image") or is_instance_of(value, "matplotlib.figure", "Figure")
+
+
 def _pixels_of(value: Any) -> tuple[str, int, int, bytes] | None:
     """Return the mode, width, height and pixels of a pillow image or a matplotlib figure, or else None."""
-    if _is_instance_of(value, "matplotlib.figure", "Figure"):
+    if is_instance_of(value, "matplotlib.figure", "Figure"):
         import io
 
         value.savefig(file := io.BytesIO(), format="png", dpi="figure", bbox_inches="tight")
         value = importlib.import_module("PIL.Image").open(file)
-    if not _is_instance_of(value, "PIL.Image", "Image"):
+    if not is_instance_of(value, "PIL.Image", "Image"):
         return None
     if hasattr(value, "to_raw"):  # the images of smolagents have no pixels of their own
         value = value.to_raw()

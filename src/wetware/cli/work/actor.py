@@ -94,7 +94,12 @@ def _with_actors(options: ClientOptions, use: Callable[[Actors], Awaitable[T]], 
 def _with_class(
     name: str, options: ClientOptions, use: Callable[[ActorClass], Awaitable[T]], *, waits: bool = False
 ) -> T:
-    return _with_actors(options, lambda actors: use(actors.get(name, typed=False)), waits=waits)
+    def use_class(actors: Actors) -> Awaitable[T]:
+        found = actors[name]
+        found._conventions = found._conventions._replace(typed=False)  # noqa: SLF001 - JSON needs plain data
+        return use(found)
+
+    return _with_actors(options, use_class, waits=waits)
 
 
 def _as_json(value: object) -> object:

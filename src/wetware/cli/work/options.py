@@ -143,7 +143,8 @@ async def pop_work_options(client: ClusterClient, given: dict[str, object], kind
             spec |= await _pop_own_flags(client, given, name)
         elif (flag := OPTIONS[name].flag) is not None and flag.help:
             value = _plain_value(given.pop(name), OPTIONS[name])
-            spec |= {} if value is None else {name: value}
+            is_absent = value is None or (name == "typed" and not value)
+            spec |= {} if is_absent else {name: value}
     return spec
 
 

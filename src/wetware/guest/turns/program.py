@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, cast
 
 from wetware.base.guest_protocol.turns import MAX_STATE_BYTES, OWN_CLASS_GRANT, SHOW_METHOD
 from wetware.base.steps import finish
-from wetware.base.typed_values.calls import encode_typed_call, take_shape, unpacking_arguments
+from wetware.base.typed_values.calls import RUNS_PLAIN, encode_typed_call, take_shape, unpacking_arguments
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
 from wetware.guest import attempt
@@ -276,18 +276,19 @@ async def _serve(server: _TurnServer) -> None:
         await asyncio.Event().wait()
 
 
-def main(classes: list[list[str]], modules: list[str], actor_grants: list[str]) -> None:
+def main(classes: list[list[str]], modules: list[str], typed_grants: list[str]) -> None:
     """Serve turns until this process is killed.
 
     Args:
         classes: The module and the name of the actor's class, and then of each listed exception.
         modules: The application's modules.
-        actor_grants: The names of the capabilities that are durable actors.
+        typed_grants: The names of the capabilities whose calls keep their types.
     """
     kind, *errors = [getattr(importlib.import_module(module), name) for module, name in classes]
     for module in modules:
         importlib.import_module(module)
-    TYPED_GRANTS.update([OWN_CLASS_GRANT, *actor_grants])
+    RUNS_PLAIN[0] = True
+    TYPED_GRANTS.update([OWN_CLASS_GRANT, *typed_grants])
     refuse_discarded_calls()
     attempt.watch()
     asyncio.run(_serve(_TurnServer(kind, errors, modules)))

@@ -49,6 +49,7 @@ from wetware.sandbox.session.place import Place, Then
 from wetware.sandbox.session.requests import Requests, RunningCommand
 from wetware.sandbox.session.step_parts import Follow, finish_step, unfollowed
 from wetware.sandbox.snapshots.saved import SavedSession, kept_in
+from wetware.sandbox.typed_runs import real_source
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Sequence
@@ -252,7 +253,7 @@ class SessionOwner:
         is_restart = request["source"] == "%restart"
         if is_restart:  # an old or a damaged interpreter cannot ask for it
             request |= {"source": PACKAGES_SOURCE, "quiet": True}
-        elif running.may_link(request["source"]):
+        elif running.may_link(real_source(request)):
             request["may_link"] = True
         with follow(running, None):
             result = await running.run(request, seconds, on_output)

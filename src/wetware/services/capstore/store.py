@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
-from wetware.spawn.calls.exports import Proxy, found_proxy
+from wetware.spawn.calls.exports import Proxy
 from wetware.spawn.wire import offered_capability
 
 if TYPE_CHECKING:
@@ -96,8 +96,7 @@ class Store:
         Args:
             name: the name of the entry.
             kind: the generated class of the interface. Without it, the client calls a Python object.
-            typed: whether values keep their types, as for `Proxy`. By default, the arguments of an actor
-                keep theirs, and so do the decimals in its results.
+            typed: the classes of the records and enums in its results, as for `Proxy`.
             errors: the exception classes that keep their class and fields, if the callee lists them too.
 
         Raises:
@@ -108,7 +107,7 @@ class Store:
             raise LocalError("`typed` and `errors` apply only to a Python object: leave out the class")
         found = (await self.capability.get(id=name)).cap
         if kind is None or kind is Proxy:
-            return found_proxy(found, typed=typed, errors=errors)
+            return Proxy(hook_of(found), typed=typed, errors=errors)
         return found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:

@@ -20,8 +20,8 @@ warns the host of data that a hint does not describe.
 Large bytes, text and arrays travel raw, beside the plain data (`base/values/raw_parts.py`), if their receiver
 takes that (`calls_with_parts.py`). A value beyond the limit of a call needs `Large` (`large_values.py`).
 
-An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` keeps the types of
-values in a call of an actor that was found by name. `keyed_view.py` is one key of a granted class.
+An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` answers the calls
+with which programs of 0.5.0 reach an actor by name. `keyed_view.py` is one key of a granted class.
 
 A function, object or process in a call is a *handle* (`handles.py`): the plain data has a placeholder, and
 the capability travels beside it. A generator is an object with one call per item (`generators.py`).

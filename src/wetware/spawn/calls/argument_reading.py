@@ -51,7 +51,7 @@ def reading_arguments(
     packed = take_shape(sent)
     unclaimed: list[Unclaimed] = []
     if (places := take_places(sent)) is not None:
-        inherited = conventions(is_typed=packed is not None, offers_types=bool(shapes))
+        inherited = conventions(is_typed=packed is not None)
         yield from receiving_handles(sent, places, handles, inherited, None if IS_GUEST else unclaimed)
     if shapes and packed is None:
         from wetware.spawn.calls.offered_types import attach_shapes  # a host never needs it

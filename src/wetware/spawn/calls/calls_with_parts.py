@@ -64,8 +64,8 @@ def encode_if_it_fits(
 
 def _encode(args: Sequence[object], named: Mapping[str, object], conventions: Conventions) -> EncodedCall:
     with suppress(LocalError):  # only then is it worth looking for handles
-        plain, parts = split_call(typed_call_data(args, named) if conventions.typed else [args, named])
-        encode = plain_data.encode if conventions.typed else plain_data.encode_converted
+        plain, parts = split_call(typed_call_data(args, named) if conventions.is_typed else [args, named])
+        encode = plain_data.encode if conventions.is_typed else plain_data.encode_converted
         return EncodedCall(encode(plain), (), parts)
     sent, handles = data_with_handles(args, named, conventions)
     plain, parts = split_call(sent)
@@ -95,12 +95,12 @@ def _after_second_step(weak: ref[Cap], answer: Answer) -> None:
 
 
 async def call_with_fallback(
-    target: Client, method: str, call: EncodedCall, conventions: Conventions, shapes: bytes
+    target: Client, method: str, call: EncodedCall, conventions: Conventions
 ) -> Reply:
     """Like `call_over_rpc`, for a call that fits its limit only with parts, which may be refused."""
     fallback = call.fallback
     try:
-        reply = await call_over_rpc(target, method, call._replace(fallback=None), conventions, shapes)
+        reply = await call_over_rpc(target, method, call._replace(fallback=None), conventions)
     except FailedError as error:
         if not (str(error).startswith(_UNREAD_BY_LEASH) and _refuses_form(str(error))):
             raise
@@ -109,7 +109,7 @@ async def call_with_fallback(
             return reply
     if not isinstance(fallback, bytes):
         raise cast("LocalError", fallback)
-    return await call_over_rpc(target, method, EncodedCall(fallback, call.handles), conventions, shapes)
+    return await call_over_rpc(target, method, EncodedCall(fallback, call.handles), conventions)
 
 
 def _refuses_form(message: str) -> bool:

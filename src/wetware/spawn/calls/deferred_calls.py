@@ -62,7 +62,6 @@ def defer_call(
     args: Sequence[object],
     named: Mapping[str, object],
     conventions: Conventions,
-    shapes: bytes,
 ) -> DeferredContent | None:
     """Return the params of a call without encoding them, or None if they are small or not plain data."""
     copier = _Copier()
@@ -78,7 +77,6 @@ def defer_call(
             method=method,
             arguments=call.arguments,
             secret=conventions.secret,
-            shapes=shapes or None,
             parts=call.parts or None,
             accepts_parts=True,
         )

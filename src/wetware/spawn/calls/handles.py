@@ -81,13 +81,12 @@ class Conventions(NamedTuple):
     """How a proxy makes its calls. A handle inherits them from the call by which it arrives.
 
     Attributes:
-        typed: Whether values keep their types; None leaves that to the running snippet.
+        typed: The listed classes; or False if calls have only plain data.
         errors: The exception classes that this side has listed.
         adopt: Makes an object that this side sends follow a `call_in`.
         max_reply_bytes: If a host's caller has sent the handle, the limit on that caller's arguments.
         sender: That caller, which pays for decoding the replies.
         wrap: Turns a received handle into the form that the program gets, such as a blocking one.
-        offers_types: Whether a call without `typed` offers its types to an actor (`offered_types.py`).
         secret: For an actor's creator, the number that identifies it to that actor (`actor_role.py`).
         receiver: The name of the function that has got the handle as an argument, for its warning.
         method: That function and its class, which gives the type variables in its hints their values.
@@ -99,10 +98,14 @@ class Conventions(NamedTuple):
     max_reply_bytes: int = sys.maxsize
     sender: Sender | None = None
     wrap: Callable[[object], object] | None = None
-    offers_types: bool = False
     secret: int = 0
     receiver: str = ""
     method: tuple[object, object] | None = None
+
+    @property
+    def is_typed(self) -> bool:
+        """Whether values keep their types."""
+        return self.typed is not False
 
 
 class Arrival(NamedTuple):

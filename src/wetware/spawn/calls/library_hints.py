@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Literal, NamedTuple, TypeAli
 from wetware.base.typed_values.envelope import MAX_DEPTH
 from wetware.base.typed_values.scalars import full_name
 from wetware.base.typed_values.unpacking import plain_type_of
+from wetware.base.typed_values.without_libraries import has_replacement
 from wetware.base.values.declared_fields import conversion_of, hints_of, sent_fields, unaliased, written_hints
 from wetware.errors import TypedValueError
 from wetware.spawn.calls.typed import signature_and_hints
@@ -39,6 +40,8 @@ _CLASS_NAMES: Final[dict[object, str]] = {
     "timedelta": "Timedelta",
 }
 _CONTAINER_TYPES: Final = (list, tuple, dict, set, frozenset, deque)
+_LIST_CLASSES: Final = ("builtins.list", "builtins.tuple", "collections.Sequence", "collections.Iterable")
+"""Their hints admit the group "lists": an array becomes its lists, without numpy."""
 _MAX_HINTS: Final = 1024
 """A recursive generic alias can expand without end."""
 
@@ -172,7 +175,7 @@ def _is_admitted(header: list[object], owners: Iterable[_Owner]) -> bool:
         name, hint, admitted = owner if isinstance(owner, _Parameter) else _NO_PARAMETER
         if group in admitted:
             is_admitted = True
-        elif not is_harmless:
+        elif not (is_harmless or (form == "array" and "lists" in admitted and has_replacement(header))):
             found = _CLASS_NAMES.get(form, f"{library}'s {form!s:.20}")
             wanted = hint.__name__ if isinstance(hint, type) else hint
             raise UnwantedTypeError(
@@ -190,6 +193,8 @@ def _admitted_by(hint: object) -> frozenset[str]:
     for each in hints:
         kind = get_origin(each) or each
         name = full_name(kind) if isinstance(kind, type) else ""
+        if name in _LIST_CLASSES:
+            admitted.add("lists")
         if name.startswith("numpy."):
             admitted.add("numpy")
         elif name in ("datetime.datetime", "datetime.timedelta"):

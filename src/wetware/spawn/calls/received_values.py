@@ -1,4 +1,4 @@
-"""Builds a typed value with the classes that its receiver has named, by a list or by a snippet's globals."""
+"""Builds a typed value with the classes that its receiver has named, by a list or by a guest's globals."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import finish
-from wetware.base.typed_values.calls import IN_TYPED_SNIPPET
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values.declared_fields import conversion_of
 from wetware.errors import TypedValueError
@@ -67,7 +67,7 @@ def _restoring(listed: Sequence[type], name: str, stand_ins: list[object]) -> St
     for kind in listed:
         if kind.__name__ == name:
             return (yield from _converting(stand_ins, kind))
-    scope = vars(sys.modules["__main__"]) if IN_TYPED_SNIPPET[0] else OWN_CLASSES
+    scope = OWN_CLASSES or (vars(sys.modules["__main__"]) if IS_GUEST else {})
     if is_named_class(own := scope.get(name)):
         with suppress(TypeError):  # it is only a namesake
             return (yield from _converting(stand_ins, own))

@@ -17,6 +17,7 @@ import struct
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.typed_values.calls import COMPONENT_REFUSAL
 from wetware.base.units import format_size
 from wetware.base.values import plain_data
 from wetware.process.reasons import Exited
@@ -129,7 +130,7 @@ class ExportCalls:
             case [list(positional), dict(named)] if len(positional) <= len(function.names):
                 # A leash has judged what the shape of a typed call builds, which can differ from the data.
                 if named.pop(None, None) is not None:
-                    raise TypeError("with `typed`, a component takes only plain data: use lists and dicts")
+                    raise TypeError(COMPONENT_REFUSAL)
             case _:
                 raise TypeError(f"too many or malformed arguments for {function.in_full():.300}")
         kinds, charge = function.signature.parameters, self._arguments

@@ -60,7 +60,7 @@ class Session:
         self._count += 1
         request = await request_of(source, values=values)
         request["name"] = f"<snippet {self._count}>"
-        if typed := self._launcher.options.typed:
+        if (typed := self._launcher.options.typed) is not False:
             return typed_result(await self._running.run(typed_request(request), timeout), typed)
         return await self._running.run(request, timeout)
 
