@@ -1,4 +1,4 @@
-"""The CPU time of `typed=True`, relative to the same work without it, measured by turns."""
+"""The CPU time of typed values, relative to the same work with their plain form, measured by turns."""
 
 import asyncio
 import datetime as dt
@@ -13,14 +13,9 @@ import wetware
 from sizes import sized
 from wetware.wasm.python import data_package
 
-CALLS = sized(2000, 2)
 ROWS = sized(5000, 2)
 FRAME_ROWS = sized(20_000, 2)
 PACKAGES = ["pandas"]
-
-
-def add(first: int, second: int) -> int:
-    return first + second
 
 
 async def value_of(python, source, **values):
@@ -32,7 +27,7 @@ async def value_of(python, source, **values):
 
 async def compare(node, report, rounds, what, work, **spec):
     """Report `work(interpreter, typed)`. The guests run in this process, so its CPU time has both ends."""
-    async with node.interpreter(typed=True, **spec) as typed, node.interpreter(typed=False, **spec) as plain:
+    async with node.interpreter(**spec) as typed, node.interpreter(**spec) as plain:
         times = {typed: [], plain: []}
         for _ in range(rounds + 1):
             for python, taken in times.items():
@@ -40,7 +35,7 @@ async def compare(node, report, rounds, what, work, **spec):
                 await work(python, python is typed)
                 taken.append(time.process_time() - began)
     ratio = median([first / second for first, second in zip(*times.values(), strict=True)][1:])
-    report.add(what, median(times[typed][1:]) * 1000, "ms", f"{ratio:.2f} times that without `typed`", ratio)
+    report.add(what, median(times[typed][1:]) * 1000, "ms", f"{ratio:.2f} times that of plain data", ratio)
 
 
 async def compare_frames(node, report, rounds):
@@ -56,14 +51,14 @@ async def compare_frames(node, report, rounds):
         if typed:
             return await value_of(python, "frame", frame=frame)
         source = "import pandas\npandas.DataFrame(rows).to_dict('records')"
-        return pd.DataFrame(await value_of(python, source, rows=frame.to_dict("records")))
+        return pd.DataFrame(await value_of(python, source, rows=wetware.plain(frame.to_dict("records"))))
 
     spec = {"packages": PACKAGES, "imports": ["pandas"], "limits": {"memory": "1GiB"}}
     await compare(node, report, rounds, f"a DataFrame of {FRAME_ROWS:,} rows, in and out", work, **spec)
 
 
 async def main():
-    chosen = options(__doc__, ["calls", "rows", "frames"])
+    chosen = options(__doc__, ["rows", "frames"])
     report = Report("typed values")
     rounds = 3 if chosen.quick else 15
     rows = [
@@ -71,15 +66,10 @@ async def main():
         for at in range(ROWS)
     ]
 
-    def call(python, _typed):
-        return value_of(python, f"sum([await add(at, 1) for at in range({CALLS})])")
-
-    def echo(python, _typed):
-        return value_of(python, "rows", rows=rows)
+    def echo(python, typed):
+        return value_of(python, "rows", rows=rows if typed else wetware.plain(rows))
 
     async with wetware.Node() as node:
-        if "calls" in chosen.parts:
-            await compare(node, report, rounds, f"{CALLS:,} small calls", call, capabilities={"add": add})
         if "rows" in chosen.parts:
             await compare(node, report, rounds, f"{ROWS:,} rows with dates and decimals, in and out", echo)
         if "frames" in chosen.parts and data_package.package_directory() is None:

@@ -63,7 +63,7 @@ class Orders:
 
 @require_POST
 def run_script(request: HttpRequest, customer: str) -> JsonResponse:
-    with Sandbox(capabilities={"orders": Orders(customer)}, limits={"memory": "256MiB"}, typed=True) as box:
+    with Sandbox(capabilities={"orders": Orders(customer)}, limits={"memory": "256MiB"}) as box:
         result = box.run(request.body.decode(errors="replace"), timeout="30s")
     if not result.ok:
         transaction.set_rollback(True)

@@ -75,7 +75,7 @@ async def run_script(customer: str, request: Request) -> JSONResponse:
     lock = asyncio.Lock()
     async with AsyncSession(engine) as session:
         granted = {"orders": Orders(customer, session, lock)}
-        async with AsyncSandbox(capabilities=granted, limits={"memory": "256MiB"}, typed=True) as box:
+        async with AsyncSandbox(capabilities=granted, limits={"memory": "256MiB"}) as box:
             result = await box.run(source, timeout="30s")
         try:
             async with lock:  # a cancelled call may still be using the session

@@ -79,15 +79,11 @@ def test_invalid_names_and_handles_are_refused(sandbox):
 
 
 @LOCAL
-@pytest.mark.parametrize(
-    ("typed", "argument", "from_host"),
-    [(None, "tuple", "list"), (True, "tuple", "tuple"), (False, "list", "list")],
-)
-def test_option_typed_of_the_sandbox_applies(sandbox, typed, argument, from_host):
-    with sandbox(typed=typed, capabilities={"pair": lambda: (1, 2)}) as box:
+def test_function_and_its_own_calls_get_types(sandbox):
+    with sandbox(capabilities={"pair": lambda: (1, 2)}) as box:
         box.run("async def kinds(given): return [type(each).__name__ for each in (given, await pair())]")
         with box.fork() as copy:
-            assert copy.call("kinds", (1, 2)).value == [argument, from_host]
+            assert copy.call("kinds", (1, 2)).value == ["tuple", "tuple"]
 
 
 async def test_interpreter_calls_too():

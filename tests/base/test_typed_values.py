@@ -1,16 +1,20 @@
 """Packing and unpacking typed values, without a guest."""
 
+import builtins
 import collections
 import contextlib
 import copy
 import dataclasses
 import datetime as dt
+import math
 import pickle
 import random
 import sqlite3
 import sys
 import types
+from collections.abc import Mapping
 from decimal import Decimal
+from functools import partial
 from pathlib import Path, PureWindowsPath
 from typing import Annotated
 
@@ -19,10 +23,11 @@ import pytest
 import typed_samples as samples
 from typed_samples import Colour, Line, Order
 
+import wetware
 from wetware import TypedValueError
 from wetware.base.typed_values import budget
 from wetware.base.typed_values.envelope import Packed, opened
-from wetware.base.typed_values.packing import pack
+from wetware.base.typed_values.packing import pack, with_raw_arrays
 from wetware.base.typed_values.stand_ins import EnumMember, Row
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import declared_for
@@ -51,6 +56,86 @@ def test_other_values_are_refused_at_every_depth():
         for outer in (value, [1, {"a": (value,)}], Order(Decimal(1), note=value)):
             with pytest.raises(TypedValueError):
                 pack(outer)
+
+
+def test_values_that_cannot_keep_their_type_arrive_as_the_nearest_one():
+    for value, wanted in samples.replaced():
+        assert repr(received(sent(value))) == repr(wanted)
+        assert repr(received(sent([1, {"a": (value,)}]))) == repr([1, {"a": (wanted,)}])
+        assert repr(received(sent(Order(Decimal(1), note=value))).note) == repr(wanted)
+    assert math.isnan(received(sent(Decimal("sNaN"))))
+
+
+def test_model_with_a_path_and_a_url_is_rebuilt():
+    class Page(pydantic.BaseModel):
+        url: pydantic.HttpUrl
+        file: Path
+        sizes: Mapping[str, Decimal]
+
+    page = Page(url="https://site.test/a", file=Path("a"), sizes={"a": Decimal(1)})
+    assert received(sent(page), [Page]) == page
+    assert received(sent(page)).url == "https://site.test/a"
+
+
+def test_plain_data_may_be_deeper_than_a_shape():
+    deep = []
+    for _ in range(250):
+        deep = [1, deep]
+    assert received(sent(deep)) == deep
+
+
+def test_frozendict_arrives_as_a_dictionary(monkeypatch):
+    if not hasattr(builtins, "frozendict"):  # before Python 3.15; like that class, this one is no `dict`
+        monkeypatch.setattr(builtins, "frozendict", type("frozendict", (collections.UserDict,), {}), False)
+    value = [builtins.frozendict(price=Decimal(1))]
+    assert repr(received(sent(value))) == "[{'price': Decimal('1')}]"
+    assert wetware.plain(value) == [{"price": "1"}]
+
+
+def test_image_arrives_as_a_png_file():
+    image = pytest.importorskip("PIL.Image").new("RGB", (2, 1))
+    assert received(sent({"picture": image}))["picture"].startswith(b"\x89PNG")
+
+
+def test_plain_gives_what_json_consumers_see():
+    given = samples.values(0)
+    assert wetware.plain(received(sent(given))) == plain_data.decode(plain_data.encode_converted(given))
+    assert wetware.plain({"due": (Decimal("4.90"), {dt.date.min})}) == {"due": ["4.90", ["0001-01-01"]]}
+    with pytest.raises(TypedValueError, match="of type complex"):
+        wetware.plain([1j])
+
+
+def test_frame_has_only_the_categories_of_its_rows_unless_they_are_ordered():
+    pd = pytest.importorskip("pandas")
+    frame = pd.DataFrame({"mail": pd.Categorical(["CANARY", "ada"])})
+    for value in frame[1:], frame["mail"][1:], frame.set_index("mail")[1:]:
+        assert "CANARY" not in repr(sent(value).plain)
+    assert list(received(sent(frame[1:]))["mail"]) == ["ada"]
+    sizes = pd.Series(pd.Categorical(["M"], ["S", "M"], ordered=True))
+    assert list(received(sent(sizes)).cat.categories) == ["S", "M"]
+
+
+def test_unlisted_arrays_arrive_as_lists():
+    np = pytest.importorskip("numpy")
+    assert received(sent(np.ma.array([1, 2], mask=[0, 1]))) == [1, None]
+    assert received(sent(np.array([(1, 2.5)], "i4,f8"))) == [[1, 2.5]]
+
+
+def test_receiver_without_the_libraries_gets_lists_and_times(monkeypatch):
+    np, pd = pytest.importorskip("numpy"), pytest.importorskip("pandas")
+    day, moment = dt.date(2027, 1, 1), dt.datetime(2027, 1, 1, 5)
+    arrays = [np.arange(6).reshape(2, 3), np.array(["a"]), np.array([Decimal(1)]), np.zeros((2, 0))]
+    arrays += [np.arange(600).reshape(2, 3, 100).astype(kind) for kind in ("?", ">i2", "u8", "f2", "f8")]
+    arrays += [np.array([day, None], f"M8[{unit}]") for unit in ("Y", "M", "D", "s")]
+    pairs = [(each, each.tolist()) for each in arrays]
+    pairs += [(np.datetime64(moment, "ns"), moment), (pd.Timestamp(moment), moment), (pd.NaT, None)]
+    pairs += [(np.timedelta64(1, "W"), dt.timedelta(7)), (pd.Timedelta("1D"), dt.timedelta(1))]
+    packed = [with_raw_arrays(partial(sent, value)) for value, _ in pairs]
+    monkeypatch.setitem(sys.modules, "numpy", None)
+    monkeypatch.setitem(sys.modules, "pandas", None)
+    assert repr([*map(received, packed)]) == repr([wanted for _, wanted in pairs])
+    with pytest.raises(TypedValueError, match="too costly"):
+        received(Packed(b"", ["as", ["numpy", "array", "<f8", 1 << 30, 0], None]))
 
 
 @pytest.mark.slow
@@ -360,7 +445,7 @@ def test_model_that_would_change_on_its_way_is_refused():
     class Cents(pydantic.BaseModel):
         amount: Annotated[int, pydantic.AfterValidator(lambda amount: 100 * amount)]
 
-    with pytest.raises(TypedValueError, match="turns a Decimal into a str"):
-        pack(Price(amount=Decimal(19)))
+    assert received(sent(Price(amount=Decimal(19)))).amount == "19"  # as its serializer has chosen
+    assert received(sent(Price(amount=Decimal(19))), [Price]) == Price(amount=Decimal(19))
     with pytest.raises(TypedValueError, match=r"amount must be what Cents\(\) makes of it"):
         received(sent(Cents(amount=5)), [Cents])

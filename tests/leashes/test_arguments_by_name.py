@@ -50,10 +50,10 @@ async def test_keyword_cannot_pass_for_a_positional_parameter():
     assert seen == [{"amount": 500, "rest": (2,), "options": {"amount": 1, "note": "x"}, "note": "x"}]
 
 
-async def test_typed_leash_converts_the_argument():
+async def test_leash_converts_the_argument():
     def book(day: dt.date) -> None: ...
 
-    leashed = leash(book, ask=lambda each: each["day"] == dt.date(2027, 1, 2), typed=True)
+    leashed = leash(book, ask=lambda each: each["day"] == dt.date(2027, 1, 2))
     assert not (await call(leashed, "2027-01-02")).raised
 
 
@@ -99,7 +99,7 @@ async def test_approver_sees_the_arguments_within_the_methods_own_limit():
     assert not (await call(leash(leash(put, max_calls=5).client, record=lambda _: None), text)).raised
 
 
-@pytest.mark.parametrize("options", [{}, {"typed": True}, {"dry_run": True}])
+@pytest.mark.parametrize("options", [{}, {"dry_run": True}])
 @pytest.mark.parametrize("is_approved", [False, True])
 async def test_only_the_approver_gets_defaults(is_approved, options):
     def query(sql: str, dsn: str = "CANARY", *, role: str = "CANARY") -> None: ...

@@ -216,8 +216,7 @@ async def test_values_and_listed_errors_keep_their_classes(node):
         with pytest.raises(FullError) as caught:
             await room.refuse()
         assert caught.value.seats == 2
-    async with await node.actor(Room, typed=False) as room:
-        assert await room.double({"price": "1"}) == {"price": "2.20"}
+        assert await room.double({"price": "1"}) == Order(Decimal("2.20"))
 
 
 async def test_constructor_takes_records_callbacks_and_keywords(node):

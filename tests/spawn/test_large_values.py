@@ -8,6 +8,7 @@ from decimal import Decimal
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from plain_calls import proxy_of
 
 from wetware import Large, Proxy, exported, leash, shielded
 from wetware.capnp.client import Client, hook_of
@@ -73,7 +74,7 @@ async def test_array_keeps_its_type_and_is_writable(dtype):
 )
 async def test_error_of_an_oversized_call_names_the_wrapper(value, typed):
     with pytest.raises((ValueError, WetwareError), match=r"wetware\.Large"):
-        await Proxy(exported(Store()), typed=typed).size(value)
+        await proxy_of(exported(Store()), typed=typed).size(value)
 
 
 async def test_host_function_takes_a_large_value_only_if_its_hint_says_so():
@@ -227,7 +228,7 @@ class Accounts:
 
 @pytest.mark.parametrize("typed", [False, True])
 async def test_hint_selects_the_fields_of_a_large_result(typed):
-    accounts = Proxy(exported(Accounts()), typed=typed)
+    accounts = proxy_of(exported(Accounts()), typed=typed)
     for large in (
         await accounts.direct(),
         (await accounts.rows())["users"],

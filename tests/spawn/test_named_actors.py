@@ -3,22 +3,18 @@
 import asyncio
 import dataclasses
 import datetime as dt
-import logging
 from collections import Counter
 from decimal import Decimal
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 import pytest
-import typed_samples as samples
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware import LocalError, Node, RemoteError, exported, leash
-from wetware.base.steps import finish
+from wetware import LocalError, Node, exported, leash
 from wetware.base.values import plain_data
-from wetware.base.values.plain_values import HAS_NOTED_DECIMAL, marking_decimals, to_sendable
+from wetware.capnp.client import hook_of
 from wetware.guest import connect
 from wetware.schema.host_object_capnp import HostObject
-from wetware.spawn.calls.offered_types import decimal_shape, offer, restoring_decimals
 
 pytestmark = PYTHON_GUESTS
 PRICE = Decimal("4.90")
@@ -53,7 +49,7 @@ class Till:
         return Bill(PRICE, DAY)
 
     def mixed(self):
-        return [(PRICE, "4.90"), {(PRICE, 1): {DAY}}, Path("a"), range(2), Decimal("NaN"), Counter("a")]
+        return [(PRICE, "4.90"), {(PRICE, 1): {DAY}}, Path("a"), range(2)]
 
     def prices(self):
         yield PRICE
@@ -88,20 +84,13 @@ async def till(node):
 
 
 @pytest.mark.slow
-async def test_only_the_decimals_of_arguments_change_without_a_warning(till, caplog):
-    HAS_NOTED_DECIMAL[0] = False
+async def test_arguments_and_results_keep_their_types(till):
     assert await till.total(Decimal(19), postage=PRICE) == Decimal("23.90")
-    shown = await till.show((1, DAY), {PRICE}, Counter("a"), due=PRICE)
-    assert shown == repr([[1, "2027-01-04"], [PRICE], {"a": 1}, PRICE])
-    assert await till.show(Bill(PRICE, DAY)) == repr([{"total": PRICE, "day": "2027-01-04"}])
+    given = (1, DAY), {PRICE}, Counter("a")
+    assert await till.show(*given, due=PRICE) == repr([*given, PRICE])
     assert await till.declared(Bill(PRICE, DAY), {DAY}, PRICE) == repr([Bill(PRICE, DAY), {DAY}, "4.90"])
-    assert not caplog.records
-
-
-@pytest.mark.slow
-async def test_only_the_decimals_of_results_change(till):
-    assert await till.bill() == {"total": PRICE, "day": "2027-01-04"}
-    assert await till.mixed() == [[PRICE, "4.90"], {(PRICE, 1): ["2027-01-04"]}, "a", [0, 1], "NaN", {"a": 1}]
+    assert dict(await till.bill()) == {"total": PRICE, "day": DAY}
+    assert await till.mixed() == [(PRICE, "4.90"), {(PRICE, 1): {DAY}}, PurePosixPath("a"), [0, 1]]
     assert [each async for each in await till.prices()] == [PRICE]
     found = await till.with_handle()
     assert await found["till"].total(found["due"], PRICE) == 2 * PRICE
@@ -109,18 +98,17 @@ async def test_only_the_decimals_of_results_change(till):
 
 
 @pytest.mark.slow
-async def test_argument_that_cannot_keep_its_type_arrives_as_in_an_untyped_call(till):
+async def test_actor_without_numpy_gets_lists(till):
     numpy = pytest.importorskip("numpy")
-    given = (Path("a"), PRICE), bytearray(b"a"), numpy.arange(2), numpy.array([DAY], "M8[D]"), PRICE
-    assert await till.show(*given) == repr([["a", PRICE], b"a", [0, 1], ["2027-01-04"], PRICE])
+    assert await till.show(numpy.arange(2), numpy.array([DAY], "M8[D]")) == repr([[0, 1], [DAY]])
     assert await till.annotated(PRICE, DAY, numpy.ones(1)) == repr([PRICE, "2027-01-04", [1.0]])
 
 
 @pytest.mark.slow
-async def test_lookup_can_ask_for_types_and_errors(node, till):
+async def test_lookup_can_list_classes_and_errors(node, till):
     assert await (await node.cap_store.get("till", typed=[Bill])).bill() == Bill(PRICE, DAY)
-    assert await (await node.cap_store.get("till", typed=True)).show((1, DAY)) == repr([(1, DAY)])
-    assert await (await node.cap_store.get("till", typed=False)).total(Decimal(19), PRICE) == "194.90"
+    with pytest.raises(LocalError, match=r"wetware\.plain"):
+        await node.cap_store.get("till", typed=False)
     with pytest.raises(DeclinedError) as caught:
         await (await node.cap_store.get("till", errors=[DeclinedError])).decline()
     assert caught.value.missing == PRICE
@@ -128,33 +116,20 @@ async def test_lookup_can_ask_for_types_and_errors(node, till):
         await node.cap_store.get("till", HostObject, typed=True)
 
 
-@pytest.mark.slow
-async def test_other_callees_get_plain_data_and_the_warning(node, caplog):
-    async with await node.actor(Till, typed=False) as untyped:
-        for callee in Till(), untyped:
-            await node.cap_store.set("other", callee)
-            HAS_NOTED_DECIMAL[0] = False
-            caplog.clear()
-            with caplog.at_level(logging.WARNING):
-                assert await (await node.cap_store.get("other")).show(PRICE, (1,)) == "['4.90', [1]]"
-            assert "a Decimal was sent as text" in caplog.text
+async def test_object_of_a_host_gets_the_types_too(node):
+    await node.cap_store.set("other", Till())
+    assert await (await node.cap_store.get("other")).show(PRICE, (1,)) == repr([PRICE, (1,)])
 
 
 @pytest.mark.slow
-async def test_types_pass_a_leash_and_an_actors_own_lookup(node, till):
-    await node.cap_store.set("leashed", leash(till, only=["total"]))
+async def test_types_pass_a_leash_and_the_lookups_of_guests(node, till):
+    seen = []
+    await node.cap_store.set("leashed", leash(till, ask=lambda call: seen.append(call.arguments) is None))
     async with await node.actor(Till, cap_store=True) as asker:
         assert await asyncio.gather(asker.ask("till"), asker.ask("leashed")) == ["Decimal('23.90')"] * 2
-
-
-@pytest.mark.guarantee("calls-by-name")
-async def test_approved_call_has_only_the_plain_data_that_its_approver_has_seen(node, till):
-    seen = []
-    await node.cap_store.set("asking", leash(till, ask=lambda call: seen.append(call.arguments) is None))
-    asking = await node.cap_store.get("asking")
-    assert await asking.show(PRICE, (1,)) == "['4.90', [1]]"
-    assert seen == [("4.90", [1])]
-    assert (await asking.show(PRICE, print)).startswith("['4.90', <Proxy")
+    assert seen == [(Decimal(19), PRICE)]
+    result = await node.run(LOOKING_UP, cap_store=True, capabilities={"till": till})
+    assert result.stdout == 2 * "Decimal('23.90')\n", result.stderr
 
 
 LOOKING_UP = """
@@ -166,34 +141,20 @@ async with connect() as host:
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("typed", "expected"), [(False, "'194.90'\n"), (True, "Decimal('23.90')\n")])
-async def test_sandbox_decides_with_its_own_option(node, till, typed, expected):
-    result = await node.run(LOOKING_UP, typed=typed, cap_store=True, capabilities={"till": till})
-    assert result.stdout == 2 * expected, result.stderr
+async def call_as_0_5(target, shape):
+    """Return the result and its shape for `total("19", "4.90")`, whose arguments are offered with a shape."""
+    shapes = plain_data.encode([[shape, shape], {}])
+    callee = HostObject(hook_of(target))
+    reply = await callee.call(method="total", arguments=b'[["19","4.90"],{}]', shapes=shapes)
+    return plain_data.decode(bytes(reply.result)), bytes(reply.shape)
 
 
 @pytest.mark.guarantee("calls-by-name")
-@pytest.mark.parametrize("seed", range(5))
-def test_offer_has_the_bytes_of_an_untyped_call(seed):
-    values = samples.values(seed)
-    positional, named, _ = offer(values, {"last": values[-1]})
-    assert plain_data.encode([positional, named]) == plain_data.encode_converted(
-        [values, {"last": values[-1]}]
-    )
-    marked = to_sendable(values, marking_decimals)
-    arrived = plain_data.decode(plain_data.encode(marked))
-    restored = finish(restoring_decimals(arrived, plain_data.encode(decimal_shape(marked))))
-    assert "Decimal" in repr(restored)
-    assert plain_data.encode_converted(restored) == plain_data.encode(arrived)
-
-
-@pytest.mark.guarantee("calls-by-name")
-async def test_named_callee_cannot_make_its_caller_build_more_than_decimals(node):
-    class Forger(HostObject.Server):
-        async def call(self, **_):
-            return {"result": b'"2027-01-04"', "shape": b'["as",["date"],null]'}
-
-    await node.cap_store.set("forger", Forger())
-    with pytest.raises(RemoteError, match="has not asked for"):
-        await (await node.cap_store.get("forger")).total()
+async def test_actor_builds_only_the_decimals_that_a_program_of_0_5_offers(till):
+    decimal = ["as", ["decimal"], None]
+    assert await call_as_0_5(till, decimal) == ("23.90", plain_data.encode(decimal))
+    assert (await call_as_0_5(till, ["as", ["posix path"], None]))[0] == "194.90"
+    seen = []
+    asking = leash(till, ask=lambda call: seen.append(call.arguments) is None)
+    assert (await call_as_0_5(asking, decimal))[0] == "194.90"  # as its approver has seen them
+    assert seen == [("19", "4.90")]

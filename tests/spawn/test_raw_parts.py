@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from plain_calls import proxy_of
 from waiting import until
 
 from wetware import Proxy, RemoteError, exported, leash
@@ -59,7 +60,7 @@ def received(monkeypatch):
 
 async def probed(target, **options):
     """Return a proxy after a first large call, once its probe has passed."""
-    proxy = Proxy(target, **options)
+    proxy = proxy_of(target, **options)
     await proxy.echo(BYTES)
     await until(lambda: TAKES_PARTS[hook_of(proxy)])
     return proxy
@@ -117,7 +118,7 @@ async def test_frame_travels_as_its_columns(received):
 
 
 async def test_untyped_array_arrives_as_a_list():
-    store = await probed(exported(Store()))
+    store = await probed(exported(Store()), typed=False)
     assert await store.echo(np.zeros(SIZE // 8)) == [0.0] * (SIZE // 8)
 
 

@@ -40,6 +40,13 @@ def read(function, /, *positional, sender=None, **named):
     return finish(reading_arguments(function, content, (), None, sender=sender))[0]
 
 
+def test_array_for_a_list_arrives_without_numpy(monkeypatch):
+    def total(values: list[float], rows: Sequence[Sequence[int]]): ...
+
+    monkeypatch.setattr(arrays, "joining", lambda *_: pytest.fail("it has built an array"))
+    assert read(total, np.ones(2), np.eye(2, dtype=int))[0] == [[1.0, 1.0], [[1, 0], [0, 1]]]
+
+
 def taking(hint):
     def take(other, item): ...
 

@@ -13,6 +13,7 @@ from itertools import count
 from typing import Annotated, Any, Generic, NamedTuple, Protocol, TypedDict, TypeGuard, TypeVar
 
 import pytest
+from plain_calls import proxy_of
 
 import wetware
 from wetware import Proxy, exported
@@ -73,7 +74,7 @@ def returning(value, hint):
 
 def called(granted, method="", *, typed=False, times=1):
     async def main():
-        proxy = Proxy(exported(granted), typed=typed)
+        proxy = proxy_of(exported(granted), typed=typed)
         return [await (getattr(proxy, method) if method else proxy)() for _ in range(times)][-1]
 
     return asyncio.run(main())
@@ -271,7 +272,7 @@ def test_generator_that_is_an_argument_has_its_functions_hint(caplog):
         generators = users(ADA), later(), Users(ADA).scan(), users(("ada", "CANARY"))
         return [await Proxy(exported(collect))(each) for each in generators]
 
-    assert asyncio.run(main()) == [[SHORT], [SHORT], [SHORT], [["ada", "CANARY"]]]
+    assert asyncio.run(main()) == [[SHORT], [SHORT], [SHORT], [("ada", "CANARY")]]
     assert "users has sent" in only_warning(caplog)
 
 
@@ -284,7 +285,7 @@ def test_callback_gets_handles_and_reduced_streams(typed, caplog):
         return [each async for each in items] + [each async for each in await users.scan()]
 
     async def main():
-        return await Proxy(exported(offer), typed=typed)(take)
+        return await proxy_of(exported(offer), typed=typed)(take)
 
     result = asyncio.run(main())
     assert repr(result).count("ada") == 2
@@ -316,8 +317,7 @@ def test_tools_have_inherited_hints_and_the_warning(caplog):
     assert "(value.password)" in only_warning(caplog)
 
 
-@pytest.mark.parametrize("typed", [False, True])
-def test_snippets_callbacks_and_streams_follow_their_hints(typed, caplog):
+def test_snippets_callbacks_and_streams_follow_their_hints(caplog):
     async def subscribe(on_login: Callable[[Public, PublicDict, Public], Awaitable[None]] | None) -> None:
         await on_login(ADA, ROW, ("ada", "CANARY"))
 
@@ -331,7 +331,7 @@ got = []
 await subscribe(lambda *each: got.extend(each))
 ["CANARY" in repr(each) for each in got + [row async for row in await scan()]]
 """
-    with wetware.Sandbox(capabilities={"subscribe": subscribe, "scan": scan}, typed=typed) as box:
+    with wetware.Sandbox(capabilities={"subscribe": subscribe, "scan": scan}) as box:
         assert box.run(source).value == [False, True, True, False, True, True]
     first, second = caplog.messages
     assert f"{subscribe.__qualname__} has sent" in first
@@ -371,7 +371,7 @@ def fed(function, *, typed=False):
         got.append([each async for each in item] if isinstance(item, wetware.Stream) else item)
 
     async def main():
-        await Proxy(exported(function), typed=typed)(take)
+        await proxy_of(exported(function), typed=typed)(take)
 
     asyncio.run(main())
     return repr(got)

@@ -1,11 +1,14 @@
-"""Seeded values of every type that the option `typed` lists. Guests import this file too."""
+"""Seeded values of every type that a receiver builds. Guests import this file too."""
 
 import array
 import collections
 import dataclasses
 import datetime as dt
 import enum
+import ipaddress
 import random
+import time
+import types
 import uuid
 from decimal import Decimal
 from pathlib import Path, PurePosixPath, PureWindowsPath
@@ -86,10 +89,43 @@ def unlisted():
     cycle = []
     cycle += [cycle, cycle]
     return [
-        *(object(), ValueError(), len, iter(()), 1j, range(2), bytearray(1), Path("a"), Decimal("NaN")),
-        *(collections.ChainMap(), collections.defaultdict(tuple), {}.keys(), array.array("i"), cycle),
-        *(type("Text", (str,), {})("a"), {dt.date.min: 1, "0001-01-01": 2}, {Order(Decimal(1)): 1}),
+        *(object(), ValueError(), len, iter(()), 1j, range(1 << 40), Decimal("1e9999"), cycle),
+        *({dt.date.min: 1, "0001-01-01": 2}, {Order(Decimal(1)): 1}),
     ]
+
+
+class _Summer(dt.tzinfo):
+    def utcoffset(self, moment):
+        return moment and dt.timedelta(hours=2)
+
+    def tzname(self, _moment):
+        return "summer"
+
+    def dst(self, _moment):
+        return None
+
+
+def replaced():
+    """Return the values that cannot keep their type, each with what arrives."""
+    price, day = Decimal("4.90"), dt.date(2027, 1, 4)
+    summer = dt.timezone(dt.timedelta(hours=2), "summer")
+    pairs = [
+        *((range(2), [0, 1]), (array.array("i", [1]), [1]), (collections.UserList([day]), [day])),
+        *(({day: 1}.keys(), [day]), ({1: price}.values(), [price]), ({1: day}.items(), [(1, day)])),
+        *((collections.ChainMap({1: day}), {1: day}), (collections.UserDict(a=day), {"a": day})),
+        *((types.MappingProxyType({1: day}), {1: day}), (collections.defaultdict(tuple, a=day), {"a": day})),
+        *((bytearray(1), bytes(1)), (memoryview(b"a"), b"a"), (Decimal("Infinity"), float("inf"))),
+        *((Path("a"), PurePosixPath("a")), (ipaddress.ip_network("10.0.0.0/8"), "10.0.0.0/8")),
+        (time.gmtime(0), (1970, 1, 1, 0, 0, 0, 3, 1, 0)),
+        (dt.datetime(2027, 7, 1, tzinfo=_Summer()), dt.datetime(2027, 7, 1, tzinfo=summer)),
+    ]
+    for kind, *given in [
+        *((str, "a"), (int, 1), (float, 1.5), (bytes, b"a"), (list, [day]), (tuple, [day]), (set, [day])),
+        *((frozenset, [day]), (dict, {day: price}), (Decimal, "4.90"), (uuid.UUID, "0" * 32)),
+        *((dt.date, 2027, 1, 4), (dt.datetime, 2027, 1, 4, 5), (dt.time, 5), (dt.timedelta, 1, 2, 3)),
+    ]:
+        pairs.append((type("Own", (kind,), {})(*given), kind(*given)))
+    return pairs
 
 
 def describe(given):

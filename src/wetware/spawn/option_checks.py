@@ -112,7 +112,11 @@ def _is_typed(given: object) -> bool:
     from wetware.spawn.calls.received_values import is_named_class
 
     if not isinstance(given, list | tuple):
-        return given is False and RUNS_PLAIN[0]  # code that 0.5.0 has stored may pass that
+        if given is False and not RUNS_PLAIN[0]:  # code that 0.5.0 has stored may pass that
+            raise LocalError(
+                "invalid typed False: values always keep their types; convert one with `wetware.plain`"
+            )
+        return given is False
     return all(map(is_named_class, given)) and 0 < len({each.__name__ for each in given}) == len({*given})
 
 
@@ -149,10 +153,7 @@ LIMITS: Final = object_or("`Limits` or a mapping, such as {'cpu': '1s'}", dict)
 ENV: Final = Check("a mapping of names to strings", _is_env, "pairs")
 DIRS: Final = Check("a mapping of guest paths to directories, or a list of `Dir`", _is_dirs)
 TYPED: Final = Check(
-    "a list of dataclasses, models, enums or named tuples with distinct names. Values always keep their "
-    "types; `wetware.plain` converts one to plain data",
-    _is_typed,
-    "switch",
+    "True, or a list of dataclasses, models, enums or named tuples with distinct names", _is_typed, "switch"
 )
 INPUT: Final = Check("text or bytes", lambda given: isinstance(given, (bytes, str, bytearray, memoryview)))
 OUTPUT: Final = Check(

@@ -89,9 +89,11 @@ def checking_libraries(function: Callable[..., object], packed: Packed) -> Steps
     signature, hints, *_ = signature_and_hints(function)
     positional = _Parameters({})
     named = _Parameters({})
+    admitted = {name: _admitted_by(hints.get(name, object)) for name in signature.parameters}
+    if any(each & _ALL for each in admitted.values()):  # then all of the call's arrays may be built
+        admitted = {name: each & _ALL for name, each in admitted.items()}
     for index, (name, declared) in enumerate(signature.parameters.items()):
-        hint = hints.get(name, object)
-        parameter = _Parameter(name, hint, _admitted_by(hint))
+        parameter = _Parameter(name, hints.get(name, object), admitted[name])
         if declared.kind is declared.VAR_POSITIONAL:
             positional = positional._replace(rest=parameter)
         elif declared.kind is declared.VAR_KEYWORD:
