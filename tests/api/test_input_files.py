@@ -39,7 +39,7 @@ def test_files_and_bytes_of_any_size_arrive_whole(sandbox):
         result = box.run(
             "import sys; v, sys.stdin.buffer.read()", files=files, values=values, stdin=DATA[:MIB]
         )
-        assert (result.value, result.files) == ([values["v"], DATA[:MIB]], {})
+        assert (result.value, result.files) == ((values["v"], DATA[:MIB]), {})
         assert box.run(DIGEST_OF_FILE).value == DIGEST
         box.files.write("in/a", DATA[::-1])
         assert box.files.read("in/a") == DATA[::-1]
@@ -101,7 +101,7 @@ async def test_refused_inputs_leave_the_session_as_it_was(node, isolation):
             with pytest.raises(error, match=text):
                 await python.run("v = 3", files=given, values={"v": value})
             result = await python.run(LISTING + ", v")
-            assert (result.value, result.files) == ([{"d/old.txt": "old"}, ["d/old.txt"], 1], {})
+            assert (result.value, result.files) == (({"d/old.txt": "old"}, ["d/old.txt"], 1), {})
         # What a replaced file frees counts, in any order.
         assert (await python.run("v", files={"more": DATA, "full": ""})).value == 1
 
@@ -128,7 +128,7 @@ async def test_neither_a_timeout_nor_a_cancellation_cuts_an_upload(node, isolati
         await has_begun.wait()
         step.cancel()
         await asyncio.wait([step])
-        assert (await python.run(DIGEST_OF_FILE + ", v")).value == [DIGEST, 1]
+        assert (await python.run(DIGEST_OF_FILE + ", v")).value == (DIGEST, 1)
 
 
 @pytest.mark.slow
@@ -136,10 +136,10 @@ async def test_interpreter_without_uploads_gets_text_and_refuses_what_would_end_
     monkeypatch.setattr(snippet_request, "VERSION_WITHOUT_UPLOADS", snippet_request.VERSION)
     monkeypatch.setattr(uploads, "_MAX_FILE_TEXT_BYTES", 5 * MIB)
     async with node.interpreter(files={"in/a": DATA}) as python:
-        assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == [
+        assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == (
             DIGEST,
             len(DATA),
-        ]
+        )
         assert not python.guest.takes_uploads
         with pytest.raises(LimitError, match=r"use `files\.write`"):
             await python.run("", files={"b": b"\xff" * 3 * MIB})
@@ -166,7 +166,7 @@ async def test_input_file_that_a_grant_would_hide_is_refused(node, isolation, tm
                 await python.run("", files={"first": "", name: content})
         source = "import os; open('/g/new').read(), len(open('/g/old', 'rb').read()), os.path.exists('first')"
         result = await python.run(source, files={"/g/new": "x", "/g/old": DATA})
-        assert result.value == ["x", len(DATA), False]
+        assert result.value == ("x", len(DATA), False)
 
 
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
@@ -178,7 +178,7 @@ async def test_write_beyond_a_limit_leaves_the_files_as_they_were(node, isolatio
             for path in "d/old.txt", "d/new.txt":
                 with pytest.raises(OSError, match="No space left"):
                     await python.files.write(path, DATA[:size])
-                assert (await python.run(LISTING)).value == [{"d/old.txt": "old"}, ["d/old.txt"]]
+                assert (await python.run(LISTING)).value == ({"d/old.txt": "old"}, ["d/old.txt"])
         await python.files.write("filler", DATA)  # what the old content frees counts
         assert await python.files.read("filler") == DATA
         await python.run("import os; os.symlink('target', 'link')")

@@ -49,7 +49,7 @@ def test_function_is_called_with_typed_values_and_leaves_no_variable(sandbox):
         assert (result.value, result.stdout) == ((1, b"a"), "echo\n")
         assert box.call("nested").value == 1
         assert box.run("print(sorted(globals()), _, value)").stdout == names
-        assert box.run("(1, 2)").value == [1, 2]
+        assert box.run("(1, 2)").value == (1, 2)
 
 
 @LOCAL

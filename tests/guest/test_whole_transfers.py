@@ -74,7 +74,7 @@ async def test_open_listing_continues_after_a_snapshot(node, options):
     async with node.interpreter(**options) as python:
         await python.run(OPEN_LISTINGS)
         saved = await python.save()
-        assert (await python.run(source)).value == [40, 40, []]
+        assert (await python.run(source)).value == (40, 40, [])
     async with node.interpreter(start=saved, dirs=options["dirs"]) as resumed:
         result = await resumed.run(source)
-        assert result.value == [40, 40, []], result.stderr
+        assert result.value == (40, 40, []), result.stderr

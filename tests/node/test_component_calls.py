@@ -647,4 +647,4 @@ async def test_guest_and_client_call_a_component_on_another_node(start, request)
             result = await start.node.run(
                 SPAWNING_GUEST, capabilities={"plugin": plugin}, values={"program": CALCULATOR}, executor=True
             )
-            assert result.value == [3, [b"b", b"a"]], result.stderr
+            assert result.value == (3, [b"b", b"a"]), result.stderr

@@ -98,7 +98,7 @@ finder = EDITABLE_FINDER.replace("append(", "insert(0, ")
     spec = {"imports": ["user"], "values": {"EDITABLE_FINDER": EDITABLE_FINDER}}
     async with node.interpreter(packages=["user", *granted], **spec) as session:
         seen = await value_of(session, source)
-    assert seen == ["/python/given/part.py True", "executed\n/src/given/part.py True", "/flat/it.py", "True"]
+    assert seen == ("/python/given/part.py True", "executed\n/src/given/part.py True", "/flat/it.py", "True")
 
 
 async def test_child_of_a_snippet_runs_sitecustomize(node):
@@ -177,14 +177,14 @@ from importlib.metadata import version
 flat_project.__file__, project.__file__, version("late")
 """
     async with node.interpreter(isolation=isolation) as session:
-        assert await value_of(session, "os.listdir('/tmp'), os.listdir('/usr/local')") == [[], ["bin"]]
+        assert await value_of(session, "os.listdir('/tmp'), os.listdir('/usr/local')") == ([], ["bin"])
         result = await session.run(PRELUDE + install)
-        assert result.value == ["/flat/it.py", "/project/src/project/__init__.py", "1"], result.stderr
+        assert result.value == ("/flat/it.py", "/project/src/project/__init__.py", "1"), result.stderr
         assert sorted(result.files) == ["flat/it.py", "project/src/project/__init__.py"]
         saved = await session.save()
     async with node.interpreter(start=saved, isolation=isolation) as session:
         seen = await value_of(session, "origin('project'), os.listdir('/usr/local/bin')")
-    assert seen == ["/project/src/project/__init__.py", ["tool"]]
+    assert seen == ("/project/src/project/__init__.py", ["tool"])
 
 
 @pytest.mark.guarantee("host-memory")
@@ -201,7 +201,7 @@ run(1), run(1), run(2), run(2)
     options = {"isolation": isolation, "dirs": [Dir(work, "/work", writable=True)]}
     async with node.interpreter(**options) as session:
         result = await session.run(PRELUDE + source, timeout=300)
-        assert result.value == [[True, "1"], [False, "1"], [True, "2"], [False, "2"]], result.stderr
+        assert result.value == ([True, "1"], [False, "1"], [True, "2"], [False, "2"]), result.stderr
         assert (dict(result.files), [each.name for each in work.iterdir()]) == ({}, ["m.py"])
         assert len(await value_of(session, "os.listdir('/usr/cache')")) == 1
         saved = await session.save()
@@ -223,7 +223,7 @@ write("/work/m.py")
 size, origin("m", cwd="/work"), [name == "old.pyc" for name in os.listdir("/usr/cache")]
 """
     async with node.interpreter(limits={"memory": "128MiB", "files": "1MiB"}) as session:
-        assert await value_of(session, source) == [16 << 20, "/work/m.py", [False]]
+        assert await value_of(session, source) == (16 << 20, "/work/m.py", [False])
 
 
 @pytest.mark.nightly  # it downloads pytest
@@ -244,7 +244,7 @@ run(1), run(1), run(2), os.path.exists("/w/__pycache__")
 """
     async with node.interpreter(packages=[f"pytest=={pytest.__version__}"]) as session:
         seen = await value_of(session, source)
-    assert seen == [[True, True, True], [False, True, True], [True, True, True], False]
+    assert seen == ([True, True, True], [False, True, True], [True, True, True], False)
 
 
 async def test_folder_is_listed_although_an_entry_has_a_foreign_name_or_is_removed_meanwhile(node, tmp_path):
@@ -261,4 +261,4 @@ os.remove("/repo/b"), os.remove("/repo/c")
 a.N, names, len(list(scan)) > 0, os.path.lexists("/repo/b")
 """
     result = await node.run(source, dirs=[Dir(repo, "/repo", writable=True)])
-    assert result.value == [7, ["a.py", "b", "c", "\U0010fe93\U0010fefa"], True, False], result.stderr
+    assert result.value == (7, ["a.py", "b", "c", "\U0010fe93\U0010fefa"], True, False), result.stderr

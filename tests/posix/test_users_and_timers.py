@@ -79,7 +79,7 @@ import signal, time
 ticks = []
 signal.signal(signal.SIGALRM, lambda *_: ticks.append(1))
 signal.alarm(1000), signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)[0] > 1"""
-        assert await value_of(session, source) == [0, True]
+        assert await value_of(session, source) == (0, True)
         [fork] = await session.fork()
         async with fork:
             source = "ticks.clear()\nwhile len(ticks) < 3: time.sleep(0.001)\nsignal.setitimer(0, 0)[1]"

@@ -502,7 +502,7 @@ async def test_snippet_finds_an_installed_program_by_its_name(node):
     )
     async with node.interpreter(**LONG) as session:
         await session.files.write("/usr/local/bin/tool", "#!/usr/bin/python\nprint(42)")
-        assert (await session.run(source)).value == ["/usr/local/bin/tool", "42\n"]
+        assert (await session.run(source)).value == ("/usr/local/bin/tool", "42\n")
 
 
 @pytest.mark.usefixtures("shapes")

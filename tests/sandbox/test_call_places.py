@@ -360,7 +360,7 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
     with Session(capabilities=given, call_in="caller") as session:
         with pytest.raises(KeyboardInterrupt):
             session.run("x = 1\nawait interrupt()")
-        assert session.run("x, await where()").value == [1, "caller"]
+        assert session.run("x, await where()").value == (1, "caller")
         assert "has failed" not in caplog.text
         assert not session.run("await again()").ok
         assert "use a second session" in caplog.text
@@ -391,4 +391,4 @@ def test_plain_tool_of_langchain_runs_in_the_calling_thread():
     tools = pytest.importorskip("langchain_core.tools", reason="`make.py integration` installs it")
     with Session(call_in="caller") as session:
         session.define({each.__name__: tools.tool(each, description="a") for each in (where, where_async)})
-        assert session.run("where(), where_async()").value == ["caller", "node"]
+        assert session.run("where(), where_async()").value == ("caller", "node")

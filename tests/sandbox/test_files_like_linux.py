@@ -506,7 +506,10 @@ async def test_transaction_of_an_ended_process_is_rolled_back(node, tmp_path, di
         f"{CONNECT}db.executescript({spill!r})\nos.mkdir('/data/a.db.lock')\nos._exit(1)", dirs=dirs
     )
     assert (tmp_path / "a.db").stat().st_size > 100_000  # the changes have reached the file
-    assert await value_of(node, f"{CONNECT}db.execute('select x from t').fetchall()", dirs=dirs) == [[1], [2]]
+    assert await value_of(node, f"{CONNECT}db.execute('select x from t').fetchall()", dirs=dirs) == [
+        (1,),
+        (2,),
+    ]
     assert database.execute("pragma integrity_check").fetchall() == [("ok",)]
     assert (tmp_path / "a.db.lock").is_dir()
 

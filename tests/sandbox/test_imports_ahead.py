@@ -177,7 +177,7 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
             result = await node.run(
                 f"{source}(there, {name}.text, os.listdir())", packages=[name, tmp_path / "w"], imports=[name]
             )
-            assert result.value == [name in ("reads", "keeps"), seen, ["a"]], result.stderr
+            assert result.value == (name in ("reads", "keeps"), seen, ["a"]), result.stderr
 
     @pytest.mark.slow
     @DEFAULT_MODE_ONLY  # workers have their own images
@@ -228,7 +228,7 @@ page = urllib.request.urlopen("http://site.test/").read().decode()
                 packages=["asks", wheels],
                 imports=["asks"],
             )
-        assert result.value == [42, "hello", "typed", "value", ["word"], "mine"], result.stderr
+        assert result.value == (42, "hello", "typed", "value", ["word"], "mine"), result.stderr
 
     @pytest.mark.slow
     async def test_first_import_of_a_preloaded_matplotlib_is_noticed(self, node):
@@ -261,7 +261,7 @@ counts
             packages=["reads", wheels],
             imports=["reads"],
         )
-        assert result.value == ["1\n", "2"], result.stderr
+        assert result.value == ("1\n", "2"), result.stderr
         assert "its modules keep a stream or the network open" in caplog.text
 
     @pytest.mark.guarantee("shared-imports")

@@ -70,7 +70,7 @@ async def test_module_works_within_the_command_that_installs_it_and_after_a_rest
         assert (await session.run(f"{USE}; x")).value == 1
         assert (await session.run("%restart")).ok
         result = await session.run(f"{USE}\n'x' in globals(), open('/kept').read()", timeout=900)
-        assert (result.stdout, result.value) == ("42\n", [False, "text"]), result.stderr
+        assert (result.stdout, result.value) == ("42\n", (False, "text")), result.stderr
 
 
 @MODES
@@ -88,10 +88,10 @@ async def test_saved_session_keeps_its_modules_without_an_installer(node, module
 async def test_restart_is_refused_if_it_would_lose_packages_or_reset_limits(node, index):  # noqa: F811
     async with node.interpreter(keep="ada", packages=["leaf", index]) as session:
         await session.run("open('/kept', 'w').write('text'); x = 1\n%restart")
-        assert (await session.run("import leaf; open('/kept').read(), 'x' in globals()")).value == [
+        assert (await session.run("import leaf; open('/kept').read(), 'x' in globals()")).value == (
             "text",
             False,
-        ]
+        )
     for options, why in [
         ({"keep": "ada"}, "without its `packages`"),
         ({"limits": {"cpu": 900}}, "its limits"),

@@ -136,7 +136,7 @@ async def test_granted_directory_replaces_the_data_folder(node, tmp_path, place)
         f"import os; open('{place}/a', 'w').close(); os.listdir('{place}'), os.path.exists('{place}/data')"
     )
     result = await node.run(source, dirs=[Dir(folder, place, writable=True)])
-    assert (result.value, result.files, (folder / "a").exists()) == ([["a"], False], {}, True)
+    assert (result.value, result.files, (folder / "a").exists()) == ((["a"], False), {}, True)
 
 
 @ISOLATED_TOO
@@ -179,7 +179,7 @@ async def test_changed_module_and_its_importers_are_imported_again(python):
     files = {"a.py": "x = old = 1", "b.py": "from a import x", "c.py": "print('once')"}
     await python.run("import b, a, c, importlib", files=files)
     result = await python.run("a.x, b.x, hasattr(a, 'old')", files={**files, "a.py": "x = 2"})
-    assert (result.value, result.stdout) == ([2, 2, False], "")
+    assert (result.value, result.stdout) == ((2, 2, False), "")
     assert "imported a, b again" in result.stderr
     result = await python.run("importlib.reload(a).x")
     assert (result.value, result.stderr) == (2, "")

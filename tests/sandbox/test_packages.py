@@ -109,7 +109,7 @@ os.chdir("/tmp")
 (open(f"{beside}/second.txt").read(), open("/second.txt").read(), importlib.metadata.version("second"))
 """
         result = await node.run(source, packages=["second", wheels])
-        assert (result.value, result.stderr) == (["two", "mine", "1.0"], "")
+        assert (result.value, result.stderr) == (("two", "mine", "1.0"), "")
 
     @pytest.mark.slow
     async def test_modules_of_a_large_package_are_compiled_before_the_first_run(self, node, wheels):

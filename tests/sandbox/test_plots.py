@@ -231,7 +231,7 @@ async def test_figures_and_arrays_reach_a_tool_and_return(node):
     pytest.importorskip("PIL")
     source += "import numpy\nplt.plot([1])\necho(plt.gcf()).mode, echo(numpy.arange(2))"
     result = await run(node, source, values=values, capabilities=tools.capabilities)
-    assert result.value == ["RGBA", [0, 1]]
+    assert result.value == ("RGBA", [0, 1])
 
 
 async def test_each_step_of_an_agent_returns_only_its_own_figures(node):

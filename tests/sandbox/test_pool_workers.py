@@ -39,7 +39,7 @@ with {pool} as pool:
 step = int
 len({{each[0][0] for each in unseeded}}), seeded, draws(None)"""
     result = await node.run(source)
-    assert result.value == [3, [draws(seed) for seed in range(3)], draws(7)], result.stderr
+    assert result.value == (3, [draws(seed) for seed in range(3)], draws(7)), result.stderr
 
 
 @pytest.mark.slow
@@ -59,7 +59,7 @@ with {pool} as pool:
     places = list(pool.map(write, "abc"))
 places, os.getcwd(), [os.listdir(name) for name in "abc"]"""
     result = await node.run(source)
-    assert result.value == [["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3], result.stderr
+    assert result.value == (["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3), result.stderr
 
 
 @ISOLATED_TOO
@@ -90,7 +90,7 @@ pool.submit(disturb).result()"""
         saved = await python.save()
     async with node.interpreter(start=saved) as python:
         result = await python.run("pool.submit(disturb).result()\nos.getcwd(), random.random()")
-        assert result.value == ["/", random.Random(7).random()], result.stderr
+        assert result.value == ("/", random.Random(7).random()), result.stderr
 
 
 @pytest.mark.search
@@ -119,7 +119,7 @@ step = int
 seeded.append(draws(np.random))
 len({{each[0][0] for each in unseeded}}), seeded == [draws(np.random.RandomState(n)) for n in range(4)]"""
     result = await node.run(source, packages=["numpy"])
-    assert result.value == [3, True], result.stderr
+    assert result.value == (3, True), result.stderr
 
 
 async def test_worker_is_set_up_again_after_its_maximum_of_tasks(node):

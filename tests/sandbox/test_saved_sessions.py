@@ -189,10 +189,10 @@ async def test_waiting_asyncio_tasks_continue_after_their_session_is_saved_and_r
             assert (await python.run("log")).value == log
             start = str(await python.save())
     async with node.interpreter(start=start) as python:
-        assert (await python.run("await both, log")).value == [
+        assert (await python.run("await both, log")).value == (
             [5, 5],
             ["begun", "begun", 1, "over", 2, "over"],
-        ]
+        )
 
 
 CONNECTED = """

@@ -33,7 +33,7 @@ async def test_saved_session_of_an_account_is_parsed_under_the_limits_for_untrus
     opened = await sessions.open(saved.cid)
     assert memory_limits == [UNTRUSTED_PROGRAM_LIMITS.memory_bytes] * 2  # its description and its interpreter
     async with node.interpreter(start=opened) as python:
-        assert (await python.run("x, open('kept').read()")).value == [7, ""]
+        assert (await python.run("x, open('kept').read()")).value == (7, "")
     monkeypatch.setattr(session_files, "_MAX_FILES", 3)
     with pytest.raises(InvalidSessionError, match="too many files"):
         await sessions.open(saved.cid)

@@ -47,7 +47,7 @@ again = runpy.run_path("helper.py")["x"]
 """
     files = {"helper.py": "x = 1", "package/__init__.py": "", "package/inner.py": "y = 2"}
     result = await run(source, files=files)
-    assert result.value == [1, 2, 1, [2.5], b"SQLite", "dbm.sqlite3"], result.stderr
+    assert result.value == (1, 2, 1, [2.5], b"SQLite", "dbm.sqlite3"), result.stderr
     assert sorted(result.files) == ["kept", "notes.db"]
 
 
@@ -124,7 +124,7 @@ from zoneinfo import ZoneInfo, available_timezones
 found = datetime(2024, 7, 1, 12, tzinfo=ZoneInfo("Europe/Berlin")).isoformat()
 (found, "Asia/Tokyo" in available_timezones())
 """
-    assert (await run(source)).value == ["2024-07-01T12:00:00+02:00", True]
+    assert (await run(source)).value == ("2024-07-01T12:00:00+02:00", True)
 
 
 async def test_files_count_toward_the_memory_limit(run):

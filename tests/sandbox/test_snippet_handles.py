@@ -118,7 +118,7 @@ await stop(process, back)
         (info,) = node.ps()
         granted = {"get": lambda: [node.find(info.pid), lines.sender()], "stop": stop}
         result = await node.run(source, capabilities=granted)
-    assert result.value == ["killed", 6], result.stderr
+    assert result.value == ("killed", 6), result.stderr
     assert await lines.receive() == "hello"
 
 
@@ -131,7 +131,7 @@ async def test_callback_raises_between_steps_and_after_a_pause(node, isolation):
         for _ in range(2):
             with pytest.raises(RemoteError, match="this handle's sandbox"):
                 await shop.announce("a")
-        assert (await box.run("await shop.announce('b'), await session.whoami()")).value == [["bb"], "ada"]
+        assert (await box.run("await shop.announce('b'), await session.whoami()")).value == (["bb"], "ada")
         await box.pause()
         with pytest.raises(WetwareError):
             await shop.announce("c")
@@ -225,7 +225,7 @@ def test_returned_handles_run_in_the_callers_thread(wrap):
     with contextlib.closing(sqlite3.connect(":memory:")) as database, Sandbox(capabilities=granted) as box:
         box.run("held = await table()")
         result = box.run("await held.count(), await hand_over(lambda count: count())")
-        assert result.value == [3, 3], result.stderr
+        assert result.value == (3, 3), result.stderr
         box.run("rows = await held.rows()\nrow = await anext(rows)")
         assert box.run("await rows.aclose()\nrow").value == [1]
     assert closed_in == [threading.get_ident()]

@@ -52,7 +52,7 @@ async def test_repeating_the_localtime_or_utc_modifier_does_not_shift_the_time_a
     source = """import sqlite3
 sqlite3.connect('').execute('''select time('12:00', 'localtime', 'localtime'), time('12:00Z', 'utc'),
     time('12:00', 'utc', 'utc'), unixepoch('now', 'localtime') - unixepoch('now', 'utc')''').fetchone()"""
-    assert (await node.run(source, env={"TZ": "JST-9"})).value == ["21:00:00", "12:00:00", "03:00:00", 32400]
+    assert (await node.run(source, env={"TZ": "JST-9"})).value == ("21:00:00", "12:00:00", "03:00:00", 32400)
 
 
 async def test_localtime_modifier_is_allowed_in_a_column_default_but_not_in_an_index(node):
@@ -73,7 +73,7 @@ async def test_interpreter_survives_a_timeout_during_a_long_wait_for_a_lock(node
         await python.run(LOCKED)
         assert not (await python.run("waiter.execute('insert into t values (2)')", timeout=0.2)).ok
         result = await python.run("holder.commit()\nwaiter.execute('select x from t').fetchall()")
-        assert (result.reason, result.value) == (Exited(0), [[1]])
+        assert (result.reason, result.value) == (Exited(0), [(1,)])
 
 
 async def test_wait_for_a_lock_lasts_for_its_whole_timeout(node):

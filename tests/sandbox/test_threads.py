@@ -107,7 +107,7 @@ await both_ended()
         port = server.sockets[0].getsockname()[1]
         grants = {"tcp": f"127.0.0.1:{port}", "capabilities": {"done": done, "both_ended": both_ended}}
         result = await node.run(PRELUDE + source, values={"port": port}, **grants)
-    assert (result.stderr, result.value) == ("", [[None, None], b"late"])
+    assert (result.stderr, result.value) == ("", ([None, None], b"late"))
 
 
 @pytest.mark.slow

@@ -45,19 +45,19 @@ async def test_guest_manages_jobs_functions_and_services(node):
     jobs = await node.jobs("q")
     await jobs.use("1 // item")
     result = await node.run(QUEUE, capabilities={"jobs": jobs})
-    assert result.value == [
+    assert result.value == (
         {"good": 1, "bad": None},
         [["bad", "failed", "exited with code 1"], ["good", "done", "exited with code 0"]],
         "ZeroDivisionError: division by zero",
         1,
         [],
-    ], result.stderr
+    ), result.stderr
 
     await node.functions.start("async def f(): return 2 * await expect('half')", name="f")
     web = await node.service("web")
     await web.run("examples/spin.wat", replicas=0, where=["never=1"])
     result = await node.run(FUNCTION, capabilities={"functions": node.functions, "web": web})
-    assert result.value == [42, 2], result.stderr
+    assert result.value == (42, 2), result.stderr
 
 
 DURABLE = """
