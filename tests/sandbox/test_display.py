@@ -5,6 +5,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 from tiny_wheels import make_wheel
 
+from wetware import TypedValueError
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.replies import result_fields
@@ -27,7 +28,9 @@ pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
 async def test_last_expression_is_displayed(node):
     result = await node.run(f"{PICTURE}\nPicture()")
     assert result.display == ({"a/json": '{"b": 1}', "image/png": PNG},)
-    assert (result.value, result.value_repr, result.stdout) == (None, "a picture", "")
+    assert (result.value_repr, result.stdout) == ("a picture", "")
+    with pytest.raises(TypedValueError, match="of type Picture"):
+        _ = result.value
     assert result.stderr == "Picture._repr_html_ has failed: ZeroDivisionError: division by zero\n"
 
 

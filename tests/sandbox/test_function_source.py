@@ -1,14 +1,13 @@
 """Functions that are sent as source code to run elsewhere."""
 
 import asyncio
-import datetime as dt
 import functools
 
 import pytest
 from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware.errors import LocalError
-from wetware.sandbox.function_source import source_of, source_with_call
+from wetware.sandbox.function_source import source_with_call
 
 pytestmark = OTHER_MODE_NIGHTLY
 
@@ -85,11 +84,3 @@ def test_function_that_uses_names_defined_outside_it_is_rejected():
             source_with_call(function, "item")
     assert _result(source_with_call(rate, "item", ["RATE"]), item=2, RATE=5) == 10
     assert _result(source_with_call(default, "item", ["RATE"]), item=2, RATE=5) == 2
-
-
-def test_parameter_that_will_not_get_its_annotated_type_causes_a_warning(caplog):
-    def remind(days: list[dt.date], name: str) -> dt.date:
-        return days, name
-
-    source_of(remind)
-    assert [each.args[:2] for each in caplog.records] == [("days", "remind")]

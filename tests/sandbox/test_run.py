@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import datetime as dt
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 import wetware
-from wetware import Dir, Limits
+from wetware import Dir, Limits, TypedValueError
 from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited
 from wetware.sandbox.run import MAX_FILE_BYTES
@@ -58,9 +59,9 @@ async def test_value_passed_into_a_snippet_is_returned_unchanged(node, value):
     assert (await node.run("x", values={"x": value})).value == value
 
 
-async def test_items_of_a_value_are_converted(node):
+async def test_items_of_a_value_keep_their_types(node):
     result = await node.run("import datetime\n[{'tags': {2, 1}, 'age': datetime.timedelta(minutes=1)}]")
-    assert result.value == [{"tags": [1, 2], "age": 60}]
+    assert result.value == [{"tags": {1, 2}, "age": dt.timedelta(minutes=1)}]
 
 
 async def test_async_output_callback_is_awaited(node):
@@ -76,9 +77,11 @@ async def test_async_output_callback_is_awaited(node):
 
 async def test_non_plain_value_is_returned_as_repr(node):
     result = await node.run("{1, 2}")
-    assert (result.value, result.value_repr) == ([1, 2], "{1, 2}")
+    assert (result.value, result.value_repr) == ({1, 2}, "{1, 2}")
     result = await node.run("1j")
-    assert (result.value, result.value_repr) == (None, "1j")
+    assert result.value_repr == "1j"
+    with pytest.raises(TypedValueError, match="of type complex"):
+        _ = result.value
     with pytest.raises(LocalError, match="object is not plain data"):
         await node.run("x", values={"x": object()})
 
@@ -92,7 +95,7 @@ async def test_records_and_sets_cross_in_values_arguments_and_results(node):
         return Basket(basket.codes | more)
 
     result = await node.run("await add(x, {2})", values={"x": Basket({1})}, capabilities={"add": add})
-    assert result.value == {"codes": [1, 2]}
+    assert result.value_as(Basket) == Basket({1, 2})
 
 
 async def test_exit_code_reflects_an_uncaught_exception_or_a_call_of_sys_exit(node):

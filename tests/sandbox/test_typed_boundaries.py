@@ -173,6 +173,8 @@ async def test_function_that_was_stored_plain_runs_plain_and_its_start_can_be_re
             assert await functions.result("f", wait=0.05) is None, state
         await functions.answer(*asks, (1,))
         assert (await functions.wait("f")).value == "['0001-01-01', '1', [1]]"
+        for earlier in ({"typed": True}, {}):
+            assert await functions.start("def f(): ...", name="g", **earlier, env={"A": "1"}) == "g"
 
 
 @pytest.mark.slow

@@ -122,7 +122,7 @@ async def test_job_that_is_not_watched_stores_only_its_claim_and_result(world):
     world.node()
     assert len([done async for done in jobs.results()]) == 1
     written = [key.split("/q/")[1] for key in world.store.written if "/q/" in key]
-    assert sorted(written) == ["done/a", "job/a", "job/a", "runs/a", "runs/a", "use"]
+    assert sorted(written) == ["done/a", "job/a", "job/a", "program", "runs/a", "runs/a"]
 
 
 @simulated
@@ -136,7 +136,7 @@ async def test_cancelled_job_keeps_its_output_and_has_one_result(world):
     await asyncio.sleep(3)
     assert await jobs.result("a") == done
     await jobs.remove("a")
-    assert await kinds_of_records(world) == {"use"}
+    assert await kinds_of_records(world) == {"program"}
 
 
 @simulated

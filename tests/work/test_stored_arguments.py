@@ -138,7 +138,7 @@ async def test_flags_of_a_function_keep_the_order_on_which_its_digest_depends(tm
 
 
 def test_options_are_stored_in_the_callers_order_with_the_empty_values_of_0_5_0():
-    given = {"network": False, "typed": False, "call_timeout": None, "env": None, "values": {}, "dirs": {}}
+    given = {"network": False, "typed": None, "call_timeout": None, "env": None, "values": {}, "dirs": {}}
     stored = stored_spec(parse(Kind.QUEUE, given, "use"))
     assert repr(stored) == "{'network': False, 'patience': inf, 'env': None, 'values': {}, 'dirs': {}}"
 
