@@ -51,9 +51,9 @@ def nearest(value: object) -> object:
         return float("nan" if number.is_nan() else number)  # comparing a decimal NaN raises
     if is_instance_of(value, "datetime", "date", "time", "timedelta"):
         return _nearest_time(value)
-    kind = type(value)
+    own: type = type(value)
     is_array = is_instance_of(value, "numpy", "generic", "ndarray")
-    if is_array or is_image(value) or conversion_of(kind) in ("text", "url"):
+    if is_array or is_image(value) or conversion_of(own) in {"text", "url"}:
         return to_sendable(value)
     return value
 

@@ -105,12 +105,16 @@ def _split_date(value: dt.date) -> tuple[Header, object]:
     return ("date",), value.isoformat()
 
 
+def _split_decimal(value: Decimal) -> tuple[Header, object] | None:
+    return (("decimal",), str(_bounded(value))) if value.is_finite() else None
+
+
 SPLITTERS: Final[dict[str, Callable[[Never], tuple[Header, object] | None]]] = {
     "datetime.date": _split_date,
     "datetime.datetime": _split_moment,
     "datetime.time": _split_moment,
     "datetime.timedelta": _split_duration,
-    "decimal.Decimal": lambda value: (("decimal",), str(_bounded(value))) if value.is_finite() else None,
+    "decimal.Decimal": _split_decimal,
     "uuid.UUID": lambda value: (("uuid",), str(value)),
     "pathlib.PurePosixPath": lambda value: (("posix path",), str(value)),
     "pathlib.PureWindowsPath": lambda value: (("windows path",), str(value)),
