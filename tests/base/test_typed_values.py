@@ -123,7 +123,7 @@ def test_unlisted_arrays_arrive_as_lists():
 
 def test_receiver_without_the_libraries_gets_lists_and_times(monkeypatch):
     np, pd = pytest.importorskip("numpy"), pytest.importorskip("pandas")
-    day, moment = dt.date(2027, 1, 1), dt.datetime(2027, 1, 1, 5)
+    day, moment = dt.date(2027, 1, 1), dt.datetime.fromisoformat("2027-01-01T05:00")
     arrays = [np.arange(6).reshape(2, 3), np.array(["a"]), np.array([Decimal(1)]), np.zeros((2, 0))]
     arrays += [np.arange(600).reshape(2, 3, 100).astype(kind) for kind in ("?", ">i2", "u8", "f2", "f8")]
     arrays += [np.array([day, None], f"M8[{unit}]") for unit in ("Y", "M", "D", "s")]
