@@ -57,6 +57,13 @@ def test_actors_durable_actors_and_functions_keep_their_values_between_releases(
     }
 
 
+def test_values_are_those_that_the_release_of_the_client_gives_by_default(sides, request):
+    _, client = sides
+    number = "Decimal('9.80')"
+    wanted = "'4.904.90'" if request.node.callspec.id == "old client" else number
+    assert json.loads(run_program(client, "default_values.py")) == [wanted, wanted, wanted, number]
+
+
 def test_gateway_runs_a_script_on_a_node_of_the_other_release(sides, tmp_path):
     node, client = sides
     (template := tmp_path / "template.toml").write_text('accounts = "all"\nisolation = "shared"\n')

@@ -349,7 +349,7 @@ class Mistaken:
 
     def names(self):
         self.kept = 1
-        return vars(self).keys()
+        return iter(vars(self))
 
     def total(self):
         return 1

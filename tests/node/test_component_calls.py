@@ -117,12 +117,15 @@ async def test_every_kind_of_value_passes_in_both_directions(start):
 
 
 @IN_THE_NODE
-async def test_typed_call_of_an_export_takes_only_plain_data(start):
+async def test_export_gets_plain_data_from_any_caller(start):
     process, _ = await start(CALCULATOR)
     calculator = Proxy(await process.capability(), typed=True)
     assert await calculator.same(["read"]) == ["read"]
-    with pytest.raises(TypeError, match="takes only plain data"):
-        await calculator.same({"read"})
+    assert await calculator.same({"read"}) == ["read"]
+    seen = []
+    leashed = leash(await process.capability(), ask=lambda call: seen.append(call.arguments) is None)
+    assert await Proxy(leashed).same({"read"}) == ["read"]
+    assert seen[-1] == (["read"],)  # only a call that its approver has seen so has run
 
 
 @IN_THE_NODE
