@@ -110,7 +110,7 @@ def test_attachments_beyond_the_limit_are_counted(monkeypatch):
 def test_named_tuple_keeps_its_labels_in_the_text():
     with Session() as session:
         result = session.run("import collections\ncollections.namedtuple('Point', 'x y')(0, 1)")
-        assert (result.value, format_result(result)) == ([0, 1], "Point(x=0, y=1)")
+        assert (result.value, format_result(result)) == ((0, 1), "Point(x=0, y=1)")
         assert format_result(session.run("[_]")) == "[Point(x=0, y=1)]"
 
 

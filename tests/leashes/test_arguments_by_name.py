@@ -5,10 +5,21 @@ from functools import partial, wraps
 
 import pytest
 
-from wetware import leash
+from wetware import exported, leash
 from wetware.base.values import plain_data
+from wetware.capnp.client import hook_of
 from wetware.schema.host_object_capnp import HostObject
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
+
+
+class Elsewhere(HostObject.Server):
+    """A function whose parameters a leash cannot see, like one of another program."""
+
+    def __init__(self, function):
+        self._target = HostObject(hook_of(exported(function)))
+
+    async def call(self, *, method, arguments, **_):
+        return {"result": bytes((await self._target.call(method=method, arguments=arguments)).result)}
 
 
 def send(leashed, content):
@@ -59,7 +70,7 @@ async def test_leash_converts_the_argument():
 
 @pytest.mark.guarantee("approval-arguments")
 async def test_call_is_denied_if_the_name_is_unknown():
-    outer = leash(leash(pay, max_calls=5).client, ask=lambda each: each["amount"] <= 100)
+    outer = leash(Elsewhere(pay), ask=lambda each: each["amount"] <= 100)
     reply = await call(outer, "ada", amount=1)
     assert reply.raised == "PermissionError"
     assert "does not know the parameters" in reply.message
@@ -94,9 +105,9 @@ async def test_approver_sees_the_arguments_within_the_methods_own_limit():
     put.max_argument_bytes = 2 * MAX_ARGUMENT_BYTES
     text = "x" * MAX_ARGUMENT_BYTES
     assert not (await call(leash(put, ask=lambda each: each["text"] == text), text)).raised
-    hidden = leash(leash(put, max_calls=5).client, ask=lambda _: True)
+    hidden = leash(Elsewhere(put), ask=lambda _: True)
     assert f"(maximum {MAX_ARGUMENT_BYTES})" in (await call(hidden, text)).message
-    assert not (await call(leash(leash(put, max_calls=5).client, record=lambda _: None), text)).raised
+    assert not (await call(leash(Elsewhere(put), record=lambda _: None), text)).raised
 
 
 @pytest.mark.parametrize("options", [{}, {"dry_run": True}])
