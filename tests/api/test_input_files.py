@@ -51,9 +51,9 @@ def test_files_and_bytes_of_any_size_arrive_whole(sandbox):
 async def test_input_files_need_no_memory_in_the_interpreter(node, isolation):
     options = {"limits": {"memory": 128 * MIB, "files": 64 * MIB}, "isolation": isolation}
     files, source = {"a": DATA * 20}, "import os, sys; os.path.getsize('a'), sys.stdin.read()"
-    assert (await node.run(source, files=files, stdin="x", **options)).value == [20 * len(DATA), "x"]
+    assert (await node.run(source, files=files, stdin="x", **options)).value == (20 * len(DATA), "x")
     async with node.interpreter(files=files, values={"v": DATA}, **options) as python:
-        assert (await python.run(source)).value == [20 * len(DATA), ""]
+        assert (await python.run(source)).value == (20 * len(DATA), "")
         assert (await python.run("len(v)")).value == len(DATA)
 
 

@@ -52,7 +52,7 @@ async def test_function_resumes_from_each_suspension_point(node):
         # The hour passed while the function was suspended, which does not count toward `asyncio.timeout`.
         told = (await python.run(f"{LATER}\nawait go_on({{}}, 5)")).value
         assert told == {"done": True}
-        assert (await python.run("result()")).value == [[50, 300], "paid", "april/3"]
+        assert (await python.run("result()")).value == ([50, 300], "paid", "april/3")
 
 
 async def test_function_reports_the_source_line_of_a_wait_that_cannot_be_suspended(node):

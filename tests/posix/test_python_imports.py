@@ -201,7 +201,7 @@ run(1), run(1), run(2), run(2)
     options = {"isolation": isolation, "dirs": [Dir(work, "/work", writable=True)]}
     async with node.interpreter(**options) as session:
         result = await session.run(PRELUDE + source, timeout=300)
-        assert result.value == ([True, "1"], [False, "1"], [True, "2"], [False, "2"]), result.stderr
+        assert result.value == ((True, "1"), (False, "1"), (True, "2"), (False, "2")), result.stderr
         assert (dict(result.files), [each.name for each in work.iterdir()]) == ({}, ["m.py"])
         assert len(await value_of(session, "os.listdir('/usr/cache')")) == 1
         saved = await session.save()

@@ -110,7 +110,7 @@ def test_requests_that_share_an_object_wait_together_in_their_own_threads(share)
     def request(name):
         USER.set(name)
         result = wetware.run("await meet()", capabilities={"meet": shared}, call_in="caller", limits=PATIENT)
-        assert result.value == [threading.get_ident(), name], result.stderr
+        assert result.value == (threading.get_ident(), name), result.stderr
 
     everybody = threading.Barrier(8)
     shared = run_on_background_node(lambda _: asyncio.sleep(0, share(meet)))

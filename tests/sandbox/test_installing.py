@@ -90,10 +90,10 @@ async def test_installing_works_in_every_kind_of_session(node, fetched, where, b
 async def test_granted_package_is_present_and_not_installed_again(node, index, fetched):
     async with node.interpreter(packages=["leaf", index], installable=["tree"]) as python:
         result = await python.run(PIP + "pip(['install', 'leaf', 'tree'])")
-        assert result.value == [
+        assert result.value == (
             0,
             "Requirement already satisfied: leaf (1.0)\nSuccessfully installed tree-1.0\n",
-        ]
+        )
 
 
 @pytest.mark.slow

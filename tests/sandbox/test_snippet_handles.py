@@ -227,7 +227,7 @@ def test_returned_handles_run_in_the_callers_thread(wrap):
         result = box.run("await held.count(), await hand_over(lambda count: count())")
         assert result.value == (3, 3), result.stderr
         box.run("rows = await held.rows()\nrow = await anext(rows)")
-        assert box.run("await rows.aclose()\nrow").value == [1]
+        assert box.run("await rows.aclose()\nrow").value == (1,)
     assert closed_in == [threading.get_ident()]
 
 

@@ -47,7 +47,7 @@ async def test_guest_manages_jobs_functions_and_services(node):
     result = await node.run(QUEUE, capabilities={"jobs": jobs})
     assert result.value == (
         {"good": 1, "bad": None},
-        [["bad", "failed", "exited with code 1"], ["good", "done", "exited with code 0"]],
+        [("bad", "failed", "exited with code 1"), ("good", "done", "exited with code 0")],
         "ZeroDivisionError: division by zero",
         1,
         [],
@@ -82,7 +82,7 @@ async def test_job_can_use_only_the_durable_capabilities_it_was_granted(node):
     await first.use(DURABLE, capabilities=given)
     await first.add(["tea"])
     [done] = [done async for done in first.results()]
-    assert done.value == ["tea", ["ValueError", "AttributeError"]], done.stderr
+    assert done.value == ("tea", ["ValueError", "AttributeError"]), done.stderr
     assert [item.key async for item in node.store.items()] == ["app/a/seen"]
     assert [job.key async for job in later.states()] == ["tea"]
     assert (await node.functions.wait("tea")).value == [42, b"tea"]
