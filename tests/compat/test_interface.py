@@ -18,6 +18,8 @@ HERE = Path(__file__).parent
 RECORD = HERE / f"interface_v{PREVIOUS_RELEASE}.json"
 BEFORE = json.loads(RECORD.read_text(encoding="utf-8"))
 POSITIONAL, NAMED, REST = "positional", "named", "rest"
+REMOVED = {"wetware.leash: it takes no 'typed'"}
+"""What this release has removed on purpose. The changelog has an upgrade step for each."""
 FRAMEWORKS = {
     "wetware.agents.langchain": "langchain_core",
     **{f"wetware.agents.{name}": name for name in ("deepagents", "inspect_ai", "smolagents")},
@@ -152,6 +154,7 @@ def test_documented_names_keep_their_members_and_arguments(today, module):
         f"{module}.{name}: {one}"
         for name, was in BEFORE["names"][module].items()
         for one in lost_of_name(was, today["names"][module][name])
+        if f"{module}.{name}: {one}" not in REMOVED
     ]
     assert not lost, "\n".join(lost)
 

@@ -17,7 +17,8 @@ class Till:
 async def main():
     async with wetware.connect(timeout=600) as client:
         granted = {"postage": lambda: PRICE}
-        run = await client.run("price + await postage()", values={"price": PRICE}, capabilities=granted)
+        async with wetware.AsyncSandbox(cluster=client, capabilities=granted, isolation="shared") as box:
+            run = await box.run("price + await postage()", values={"price": PRICE})
         jobs = await client.jobs("prices")
         await jobs.use("item + item")
         await jobs.add({"a": PRICE})
