@@ -23,9 +23,10 @@ async def main():
         await jobs.use("item + item")
         await jobs.add({"a": PRICE})
         await client.functions.start("def double(price): return price + price", PRICE, name="double")
-        async with await client.actor(Till) as till:
-            await client.cap_store.set("till", till)
-            by_name = await (await client.cap_store.get("till")).double(PRICE)
+        node = await client.reached()
+        async with await node.actor(Till) as till:
+            await node.cap_store.set("till", till)
+            by_name = await (await node.cap_store.get("till")).double(PRICE)
         results = run, await jobs.result("a", wait=300), await client.functions.wait("double")
     print(json.dumps([*(repr(each.value) for each in results), repr(by_name)]))
 
