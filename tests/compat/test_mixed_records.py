@@ -192,7 +192,8 @@ async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs,
 def test_function_has_the_same_code_version_in_both_releases(envs, options, tmp_path):
     with NodeProcess(envs[0], *LOOPBACK, "--data", tmp_path / "data", "--no-work"):
         for env, name in zip(envs, ("old", "new"), strict=True):
-            run_source(env, REGISTER, ORDER, options, name)
+            # Without `typed`, 0.5.0 defines a function that gets plain data, which is other code.
+            run_source(env, REGISTER, ORDER, options | {"typed": True} if name == "old" else options, name)
         shown = [
             json.loads(ww(env, "function", "show", name, "--json")) for env in envs for name in ("old", "new")
         ]
