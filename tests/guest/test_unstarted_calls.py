@@ -1,4 +1,4 @@
-"""Durable work fails if code that it called never ran."""
+"""A snippet, a program or durable work fails if code that it called never ran."""
 
 import textwrap
 
@@ -37,7 +37,7 @@ async def test_pending_approval_raises_when_it_is_tested_for_truth(node):
     for test in ("approve('ada', '?')", "not approve('ada', '?')", "all([approve('ada', '?')])"):
         printed, result = await run_function(node, f"print('yes' if {test} else 'no')")
         assert (printed, result.ok) == ("", False)
-        assert "`await approve(…)`; see line 3 of work" in result.stderr.splitlines()[-1]
+        assert "not awaited: add `await` in line 3 of work" in result.stderr.splitlines()[-1]
 
 
 async def test_pending_approval_works_wherever_a_coroutine_does(node):
@@ -64,7 +64,7 @@ async def test_function_fails_with_the_line_that_never_ran(node):
 
 
 @pytest.mark.slow
-async def test_job_fails_with_the_line_that_never_ran_but_a_plain_run_only_warns(node):
+async def test_job_fails_with_the_line_that_never_ran(node):
     given = {"capabilities": {"pay": lambda: None}}
     for source in (
         "\npay()",
@@ -76,8 +76,6 @@ async def test_job_fails_with_the_line_that_never_ran_but_a_plain_run_only_warns
         result = await node.run(source, env={JOB_VARIABLE: "1"}, **given)
         assert not result.ok, source
         assert " line 2 of " in result.stderr.splitlines()[-1]
-    result = await node.run("pay()\n1", **given)
-    assert (result.ok, "never awaited" in result.stderr) == (True, True)
 
 
 class Door:
@@ -96,6 +94,8 @@ async def test_host_call_as_a_condition_raises_in_runs_and_sessions(node):
             "print(not door.allows('ada'))",
             "print([user for user in 'ab' if allowed(user)])",
             "assert door.allows('ada')",
+            "kept = allowed('ada'); print(1 if kept else 0)",
+            "print(list(filter(door.allows, 'ab')))",
             "warnings.simplefilter('ignore'); print(1 if allowed('ada') else 0)",
         ):
             source = f"import warnings\n{line}"
@@ -120,14 +120,70 @@ asyncio.run(main())
     assert "not awaited: add `await` in line 6" in result.stderr
 
 
-async def test_plain_run_may_test_its_own_coroutines_and_stored_host_calls(node):
-    source = """import sys
-async def own(): pass
-if own(): call = allowed('ada')
-[call and await call, sys.monitoring.get_tool(4), sys.get_coroutine_origin_tracking_depth()]"""
-    result = await node.run(source, capabilities=GUARDS)
-    assert result.value == [False, None, 0]
-    assert ":3: RuntimeWarning: coroutine 'own' was never awaited" in result.stderr
+PRELUDE = "import asyncio, inspect, sys, threading, types\nasync def own(): pass\n"
+FORGOTTEN = (
+    "for user in 'ab': allowed(user)",
+    "kept = door.allows('ada')",
+    "allowed('ada')",
+    "allowed('ada') == True",
+    "kept = types.SimpleNamespace(call=allowed('ada'), last=1)",
+    "kept = [own() for _ in 'ab']",
+    "own()",
+    "asyncio.sleep(1); 1",
+    "allowed('ada'); sys.exit()",
+)
+STARTED = (
+    "allowed('ada').close()",
+    "call = allowed('ada'); assert inspect.iscoroutine(call); await call",
+    "assert inspect.iscoroutinefunction(door.allows)",
+    "await asyncio.wait_for(asyncio.gather(allowed('a'), door.allows('b'), own()), 99)",
+    "await own(); task = asyncio.create_task(asyncio.wait_for(allowed('ada'), 99))",
+    "threading.Thread(target=asyncio.run, args=[own()]).start()",
+    "try: await asyncio.wait_for(asyncio.sleep(99, own()), 0.001)\nexcept TimeoutError: pass",
+)
+
+
+@pytest.mark.slow
+async def test_snippet_and_single_run_fail_with_the_line_of_a_call_that_never_started(node):
+    async with node.interpreter(capabilities=GUARDS) as python:
+        for line in (*FORGOTTEN, *STARTED):
+            source = PRELUDE + line
+            for result in (await node.run(source, capabilities=GUARDS), await python.run(source)):
+                assert result.ok == (line in STARTED), (line, result.stderr)
+                if not result.ok:
+                    assert "a call never started" in result.error.message
+                    assert result.error.message.endswith(f">: {line}")
+                    assert "unstarted.py" not in result.stderr
+            assert (await python.run("kept = _ = None")).ok, line
+
+
+@pytest.mark.slow
+async def test_snippet_is_blamed_only_for_its_own_calls(node):
+    calls = []
+    queued = """
+queue = asyncio.Queue()
+async def work():
+    while True: await (await queue.get())
+worker = asyncio.create_task(work())
+queue.put_nowait(note(1))"""
+    async with node.interpreter(capabilities={"note": calls.append}) as python:
+        failed = await python.run(PRELUDE + "def fail():\n call = own()\n 1 / 0\nkept = note(0); fail()")
+        assert failed.error.name == "ZeroDivisionError"
+        assert "never started" in (await python.run("asyncio.gather(note(0)); 1")).error.message
+        for source in "del kept; import gc; gc.collect()", queued, "await asyncio.sleep(0); await note(2)":
+            result = await python.run(source)
+            assert (result.ok, result.stderr) == (True, ""), source
+    assert sorted(calls) == [1, 2]
+
+
+@pytest.mark.slow
+async def test_program_fails_at_its_end_but_a_subprocess_only_warns(node, tmp_path):
+    (program := tmp_path / "guest.py").write_text(PRELUDE + "own()")
+    result = await node.run(program)
+    assert (result.ok, "add `await` in line 3 of " in result.stderr) == (False, True)
+    source = f"import subprocess\nsubprocess.run(['python', '-c', {PRELUDE + 'own()'!r}]).returncode"
+    result = await node.run(source)
+    assert (result.value, "never awaited" in result.stderr) == (0, True)
 
 
 async def test_job_may_close_or_cancel_a_call(node):
@@ -273,13 +329,13 @@ async def test_job_fails_if_a_thread_says_so(node):
     assert result.reason == Exited(FAIL_EXIT_CODE)
 
 
-async def test_reply_and_approval_with_a_timeout_can_be_tested_before_they_are_awaited(node):
+async def test_approval_with_a_timeout_can_be_tested_before_it_is_awaited(node):
     body = """
 import types
 settings, reply = types.SimpleNamespace(timeout=0.01), expect()
 calls = [asyncio.wait_for(approve('ada', '1'), 0)]
 for each in calls: assert each
-if any(calls) and reply:
+if any(calls):
     calls.append(asyncio.wait_for(reply, settings.timeout))
 return [type(each).__name__ for each in await asyncio.gather(*calls, return_exceptions=True)]"""
     _, result = await run_function(node, body)
@@ -306,5 +362,4 @@ async def test_stored_call_that_is_only_tested_is_reported_at_the_end(node):
     assert not result.ok
     assert "add `await` in line 3 of work" in result.stderr
     _, result = await run_function(node, "reply = expect()\nreturn reply.address if reply else None")
-    assert result.value == "w/1"
-    assert "never awaited: add `await` in line 4 of work" in result.stderr
+    assert "not awaited: add `await` in line 4 of work" in result.stderr.splitlines()[-1]

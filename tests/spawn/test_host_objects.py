@@ -187,12 +187,6 @@ asyncio.run(main())""")
             assert [len(await zeros(size)) for size in sizes] == sizes
             assert [*map(len, await asyncio.gather(*map(zeros, sizes)))] == sizes
 
-    async def test_each_snippet_that_forgets_await_is_warned(self, node):
-        async with node.interpreter(capabilities={"price": price}) as python:
-            own = "async def main():\n    await price('tea')\nmain()"
-            for source in "price('tea'); 1", "price('tea'); 1", "price('tea')", own:
-                assert "never awaited" in (await python.run(source)).stderr
-
     async def test_traceback_of_a_refused_call_has_only_the_frame_of_the_snippet(self, node):
         result = await node.run("await price()", capabilities={"price": price})
         assert result.error.name == "TypeError"

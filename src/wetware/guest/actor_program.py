@@ -16,6 +16,7 @@ from types import MethodType
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.typed_values.calls import RUNS_PLAIN
+from wetware.guest import unstarted
 from wetware.guest.actor_stop import StopGate
 from wetware.guest.failed_tasks import watch_tasks
 from wetware.guest.runner.ending import exit_code, flush_files
@@ -151,6 +152,7 @@ async def serve() -> None:
 def main() -> None:
     """Serve the actor until its process is killed, or its creator stops it."""
     IN_ACTOR[0] = True
+    unstarted.ignore()
     THIS_ACTOR.exit = _exit_from_method
     with asyncio.Runner() as runner:
         watch_tasks(runner.get_loop())

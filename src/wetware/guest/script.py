@@ -17,7 +17,7 @@ import sys
 from importlib.machinery import PathFinder
 from typing import TYPE_CHECKING, Final
 
-from wetware.guest import host
+from wetware.guest import host, unstarted
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -119,6 +119,8 @@ class Script:
         while frame is not None:
             _runner_frames, frame = _runner_frames + 1, frame.f_back
         setrecursionlimit(_get_recursion_limit())
+        if not self._may_await:  # without grants, its outcome must be that of Python itself
+            unstarted.ignore()
         flags = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT if self._may_await else 0
         if _uses_maxsize(content) or any(map(_uses_maxsize, self._modules.values())):
             from wetware.guest import wide_maxsize

@@ -201,6 +201,12 @@ class SnippetRunner:
         reply = None
         try:
             reply = self._run_source(request)
+        except BaseException as error:
+            if isinstance(error, SystemExit) and not error.code:
+                unstarted.end_step(self.module.__dict__, None)
+            else:
+                unstarted.forget_step(self.module.__dict__, error)
+            raise
         finally:
             if self._inline_figures and "matplotlib.pyplot" in sys.modules:
                 figures.finish_step(succeeded=reply is not None)
@@ -216,13 +222,16 @@ class SnippetRunner:
             self._script = script = Script(cast("snippet_request.Request", request))
             request["name"] = script.path
             self._evaluate([script.prepare(names)], names)
+            unstarted.end_step(names, None)
             return {}
         names.pop(VALUE_VARIABLE, None)
         if changed_modules.WATCHED and not self._keeps_modules:
             changed_modules.reload_changed()
         source, name = request["source"], request["name"]
         if source == snippet_request.CALL_SOURCE:
-            return self._value_fields(self._call_function(*names.pop(snippet_request.CALL_VARIABLE)))
+            value = self._call_function(*names.pop(snippet_request.CALL_VARIABLE))
+            unstarted.end_step(names, value)
+            return self._value_fields(value)
         cell = request.get("cell", source)  # of which the source may be a part
         linecache.cache[name] = len(cell), None, cell.splitlines(keepends=True), name
         try:
@@ -235,6 +244,7 @@ class SnippetRunner:
         value = names.pop(VALUE_VARIABLE, value)
         if self.persistent and value is not None:
             names["_"] = value
+        unstarted.end_step(names, value)
         return self._value_fields(value)
 
     def _run_part(self, request: dict[str, object]) -> dict[str, object]:

@@ -176,7 +176,7 @@ import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND  # noqa: E402
 from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
-from wetware.guest import attempt, host, host_objects, job, loop, threads, unstarted  # noqa: E402
+from wetware.guest import attempt, host, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     cpu_clocks,
@@ -212,7 +212,7 @@ _SOURCE_PLACEHOLDER = b"\0"
 
 loop.install()
 watch_warnings()
-unstarted.install(host_objects.CALL_CODES)
+unstarted.install()
 cpu_clocks.install()
 installed_modules.install()
 key_derivation.install()
@@ -439,9 +439,11 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         sys.argv = arguments
         if environment and (JOB_VARIABLE, "1") in environment:
             environment.remove((JOB_VARIABLE, "1"))
-            unstarted.watch()
+            unstarted.watch_work()
             attempt.watch()
             job.take_info(environment)
+        elif not serve:
+            unstarted.watch_program()
         if environment:
             os.environ.update(each for each in environment if each[0] != FILES_VARIABLE)
             time_zone.refresh()

@@ -34,6 +34,7 @@ _HIDDEN_FILES = (
     *(
         "wetware/guest/attempt.py",
         "wetware/guest/host_objects.py",
+        "wetware/guest/unstarted.py",
         "wetware/spawn/calls/exports.py",
         "wetware/spawn/calls/proxy_method.py",
     ),
