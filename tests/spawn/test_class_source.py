@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from wetware import LocalError
+from wetware.sandbox.function_source import source_of
 from wetware.spawn.sent_source.class_source import files_for_classes
 
 
@@ -227,3 +228,48 @@ def test_installed_package_is_imported_if_there_are_packages(reduce):
     files = reduce("import blake3\nclass Room:\n    hash = blake3.blake3", has_packages=True)
     assert list(files) == ["shop_app.py"]
     assert files["shop_app.py"].startswith(b"import blake3\n")
+
+
+NEWER_PYTHON = pytest.mark.skipif(sys.version_info < (3, 15), reason="needs a newer Python than guests have")
+
+
+@NEWER_PYTHON
+def test_lazy_imports_and_a_frozendict_are_sent_in_their_older_form(reduce, evaluate):
+    source = """
+        lazy import json, xml.dom.pulldom, xml.sax.xmlreader
+        lazy from shop_parts import double
+        lazy import shop_missing
+        RATES = frozendict(tea=3)
+        class Room:
+            def show(self):
+                return json.dumps([double(RATES["tea"]), RATES, xml.dom.pulldom.COMMENT])
+    """
+    files = reduce(source, shop_parts="def double(number): return 2 * number")
+    assert not any(word in b"".join(files.values()) for word in (b"lazy", b"frozendict", b"missing"))
+    assert evaluate(files, "Room().show()") == '[6, {"tea": 3}, "COMMENT"]'
+
+
+@NEWER_PYTHON
+@pytest.mark.parametrize(
+    "line",
+    [
+        "return [*row for row in rows]",
+        "return {**row for row in rows}",
+        "return frozendict(rows)",
+        "return MISSING",
+        "match rows:\n   case +1: pass",
+    ],
+)
+def test_what_only_a_newer_python_has_is_refused_with_both_versions(reduce, line):
+    source = f"MISSING = sentinel('MISSING')\nclass Room:\n def show(self, rows):\n  {line}\n"
+    with pytest.raises(LocalError, match=r"needs Python 3\.\d+, and guests have 3\.14"):
+        reduce(source)
+    if "MISSING" not in line:
+        with pytest.raises(LocalError, match=r"needs Python 3\.\d+, and guests have 3\.14"):
+            source_of(sys.modules["shop_app"].Room.show)
+
+
+@NEWER_PYTHON
+def test_lazy_import_that_fails_is_refused(reduce):
+    with pytest.raises(LocalError, match=r"lazy import fails .*shop_missing"):
+        reduce("lazy import shop_missing\nclass Room:\n def show(self): shop_missing.go()")

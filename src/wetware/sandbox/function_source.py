@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.values.declared_fields import signature_of
 from wetware.errors import LocalError
 from wetware.spawn.sent_source.module_source import global_names
+from wetware.spawn.sent_source.newer_python import newer_feature
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -89,6 +90,8 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
         raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
     compiled = compile(tree, "<function>", "exec", flags, dont_inherit=True)
+    if problem := newer_feature(tree, global_names(compiled) - {*given, *function.__globals__}):
+        raise LocalError(f"cannot send {name}, because {problem}")
     missing = global_names(compiled) - {name, "__annotations__", *given, *dir(builtins)}
     if missing := missing & (function.__globals__.keys() | global_names(compiled, nested=False)):
         raise LocalError(

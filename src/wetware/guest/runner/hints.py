@@ -24,6 +24,7 @@ from types import TracebackType
 from wetware.base.distribution.package_extras import EXTRAS, extra_advice
 from wetware.base.distribution.unavailable_packages import ALTERNATIVES
 from wetware.base.guest_protocol.installation import REFUSED_PACKAGES
+from wetware.base.guest_protocol.python_version import NEWER_BUILTINS, PYTHON_VERSION
 from wetware.errors import LocalError
 from wetware.guest.runner import datagrams
 
@@ -669,6 +670,15 @@ def _result_as_task_hint(error: BaseException, _files: Collection[str]) -> str |
     )
 
 
+def _newer_python_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    if isinstance(error, SyntaxError):
+        is_lazy = (error.text or "").lstrip().startswith(("lazy import ", "lazy from "))
+        is_newer = is_lazy or "unpacking cannot be used in" in error.msg
+    else:
+        is_newer = isinstance(error, NameError) and error.name in NEWER_BUILTINS
+    return f"that needs Python 3.15, and this sandbox has {PYTHON_VERSION}" if is_newer else None
+
+
 def _missing_await_hint(error: BaseException, _files: Collection[str]) -> str | None:
     message = str(error)
     if isinstance(error, AttributeError | TypeError) and _UNAWAITED_OBJECT_PATTERN.search(message):
@@ -711,4 +721,5 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _null_capability_hint,
     _result_as_task_hint,
     _missing_await_hint,
+    _newer_python_hint,
 )

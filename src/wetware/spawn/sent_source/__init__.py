@@ -2,5 +2,5 @@
 
 `class_source.py` starts at the class, and collects the statements that it refers to. `module_source.py` finds
 the names that each statement binds and reads. `stale_constants.py` detects constants whose current value
-would change the meaning of a definition.
+would change the meaning of a definition, and `newer_python.py` what the Python of guests cannot run.
 """

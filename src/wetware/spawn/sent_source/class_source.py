@@ -18,6 +18,7 @@ import inspect
 import math
 import sys
 from collections import defaultdict
+from collections.abc import Mapping
 from importlib.util import resolve_name
 from typing import TYPE_CHECKING, Final
 
@@ -25,6 +26,7 @@ from wetware.base.in_guest import IS_GUEST
 from wetware.errors import LocalError
 from wetware.spawn.calls.offered_methods import is_installed, package_of
 from wetware.spawn.sent_source.module_source import DEFINITIONS, own_codes, statements_of
+from wetware.spawn.sent_source.newer_python import newer_feature
 from wetware.spawn.sent_source.stale_constants import ConstantHistory
 
 if TYPE_CHECKING:
@@ -100,7 +102,12 @@ class _Selection:
         self._seen.add((module, name))
         if module not in self._statements:
             self._statements[module] = statements_of(sys.modules[module])
-        value = variables[name]
+        try:
+            value = getattr(sys.modules[module], name)  # which performs a lazy import
+        except ImportError as error:
+            raise _refusal(
+                name, user, f"its lazy import fails ({error}): import it inside a method"
+            ) from None
         if (literal := _literal_or_none(value)) is not None:
             self._constants.append((module, name))
         if self._add_imports(module, name, value, user):
@@ -111,7 +118,10 @@ class _Selection:
             for statement in self._definition(module, name, value, user):
                 self._select(module, statement, statement.text)
                 self._definitions.append((module, name, statement))
-                for used in sorted(statement.names_read()):
+                names = statement.names_read()
+                if problem := newer_feature(statement.node, names - variables.keys()):
+                    raise _refusal(name, user, problem)
+                for used in sorted(names):
                     self.add(module, used, name)
 
     def check_constants(self) -> None:
@@ -160,6 +170,8 @@ class _Selection:
             return found[-1]
         if is_stateless:
             raise _refusal(name, user, "its source cannot be found: define it at the top level of a file")
+        if type(value).__name__ == "sentinel" and (newer := newer_feature(ast.Pass(), ["sentinel"])):
+            raise _refusal(name, user, newer)
         problem = f"a {type(value).__name__} is not a plain constant"
         raise _refusal(name, user, f"{problem}: create it in the class, or pass it as an argument")
 
@@ -197,9 +209,12 @@ def _postpones_hints(statement: Statement) -> bool:
 def _imports_of(node: ast.stmt, module: str, name: str, value: object) -> Iterator[tuple[str, str, str]]:
     """Yield the module, the member and the source of each part of a statement that has imported a value."""
     if isinstance(node, ast.Import):
+        lazy = vars(sys.modules[module]).get("__lazy_modules__", ())
         for alias in node.names:
             bound = alias.name if alias.asname else package_of(alias.name)
-            if (alias.asname or bound) == name and alias.name in sys.modules and sys.modules[bound] is value:
+            # A lazy import of a submodule waits until that is used.
+            is_loaded = alias.name in sys.modules or getattr(node, "is_lazy", False) or alias.name in lazy
+            if (alias.asname or bound) == name and is_loaded and sys.modules.get(bound) is value:
                 yield alias.name, "", ast.unparse(ast.Import([alias]))
     elif isinstance(node, ast.ImportFrom):
         package = vars(sys.modules[module]).get("__package__")
@@ -234,7 +249,7 @@ def _literal(value: object) -> str:
         return repr(value)
     if _class_name(value) in _CONSTANT_CLASSES:
         return f"__import__({kind.__module__!r}).{repr(value).removeprefix('datetime.')}"
-    if kind is dict and isinstance(value, dict):
+    if (kind is dict or _class_name(value) == "builtins.frozendict") and isinstance(value, Mapping):
         return "{" + "".join(f"{_literal(key)}: {_literal(item)}, " for key, item in value.items()) + "}"
     if kind in (list, tuple) and isinstance(value, list | tuple):
         items = "".join(f"{_literal(item)}, " for item in value)

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.installation import WASI_PLATFORM_TAGS
+from wetware.base.guest_protocol.python_version import PYTHON_VERSION
 from wetware.errors import LimitError, WetwareError
 from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES, MAX_FILES, BundleError, check_name
@@ -49,9 +50,6 @@ __all__ = [
     "with_record",
     "write_wheel",
 ]
-
-PYTHON_VERSION: Final = "3.14"
-"""The Python version of guests."""
 
 LIBRARY_SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
 """The suffixes of native modules that can be linked."""
