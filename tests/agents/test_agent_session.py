@@ -46,7 +46,7 @@ def test_formatted_result_mentions_an_exceeded_deadline_and_truncates_long_outpu
 def test_failing_tools_do_not_make_the_snippet_wait_for_its_deadline(caplog):
     with Session() as session:
         session.define({"first": lambda: next(iter(())), "nested": lambda: session.run("1").value})
-        for tool, logged in (("first", "the tool raised StopIteration"), ("nested", "use a second session")):
+        for tool, logged in (("first", "raised StopIteration"), ("nested", "use a second session")):
             result = session.run(f"{tool}()")
             assert result.exit_code == 1
             assert "deadline" not in format_result(result)

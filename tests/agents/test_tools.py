@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import contextvars
+import dataclasses
+import enum
 import sys
 import threading
 import zlib
@@ -13,6 +15,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import OTHER_MODE_NIGHTLY, SHARED_TOO
 from session_parts import steps_of
+from tool_calls import call_tool, reply_of_tool, tools_with
 
 from wetware import Node
 from wetware.agents import tools as tools_module
@@ -49,9 +52,7 @@ async def interpreter(node, functions, tools=None, **options):
 
 
 def call(tool, *args, **named):
-    tools = Tools()
-    tools.define({"tool": tool})
-    return tools.capabilities["_call_tool"]("tool", list(args), named)
+    return call_tool(tools_with(tool), *args, **named)
 
 
 @pytest.mark.slow
@@ -94,7 +95,7 @@ async def test_model_sees_wrong_arguments_and_reported_errors_but_no_others(node
         "orders('ada')": "TimeoutError: try later",
         "orders('bob')": "see the host's log",
         "leave('secret'[:])": "see the host's log",
-        "thing()": "thing has run, but its result cannot be returned",
+        "thing()": "has run, but its result cannot be returned",
     }
     functions = {"orders": orders, "leave": sys.exit, "thing": object}
     async with interpreter(node, functions, Tools(reported_errors=[TimeoutError])) as python:
@@ -105,29 +106,63 @@ async def test_model_sees_wrong_arguments_and_reported_errors_but_no_others(node
             assert "asyncio" not in stderr
 
 
-async def test_tool_gets_arguments_that_differ_from_its_hints():
-    def echo(text: str, day: date):
-        return [text, day]
-
-    assert await call(echo, 7, "today") == [7, "today"]
+class Speed(enum.Enum):
+    EXPRESS = "express"
 
 
-@pytest.mark.parametrize(("call_in", "expected"), [(None, "list"), ("caller", "set")])
-async def test_tool_gets_all_annotated_types_only_with_call_in(call_in, expected):
-    def kind(names: set[str]):
-        return type(names).__name__
+@dataclasses.dataclass
+class Parcel:
+    weight: Decimal
+    speed: Speed
 
-    (tools := Tools(call_in=call_in)).define({"kind": kind})
-    assert await tools.capabilities["_call_tool"]("kind", [["a"]], {}) == expected
+
+def ship(count: int, dry_run: bool = True, users: list[str] = (), speed: Speed = None):
+    return repr([count, dry_run, users, speed])
+
+
+@pytest.mark.parametrize("is_typed", [False, True])
+async def test_tool_has_the_checks_of_a_host_function(is_typed):
+    tools = tools_with(ship)
+    for wrong in {"count": "3"}, {"count": 1, "dry_run": None}, {"count": 1, "users": "ada"}, {}:
+        reply = await reply_of_tool(tools, [], wrong, is_typed=is_typed)
+        assert reply["raised"] == "TypeError"
+        assert "; call f(count: int, dry_run: bool = True" in reply["message"]
+    reply = await reply_of_tool(tools, [1], {"speed": "express"}, is_typed=is_typed)
+    assert b"<Speed.EXPRESS: 'express'>" in reply["result"]
+
+
+@pytest.mark.parametrize(
+    "arguments", [b"[[],{}]", b'[["g",[],{}],{}]', b'[["f",1,2],{}]', b'[["f\\",[],{}],{}]', b'[["f",[']
+)
+async def test_malformed_call_of_a_tool_is_refused(arguments):
+    calls = []
+    server = tools_with(lambda *args: calls.append(args)).capabilities["_call_tool"]
+    assert (await server.invoke("", arguments, ""))["raised"] in ("TypeError", "LookupError")
+    assert not calls
+
+
+@pytest.mark.slow
+async def test_values_keep_their_types_through_a_tool(node):
+    def double(parcel: Parcel) -> tuple[Parcel, date]:
+        assert parcel.speed is Speed.EXPRESS
+        return Parcel(parcel.weight * 2, parcel.speed), date(2030, 1, 2)
+
+    source = """from decimal import Decimal
+parcel, day = double({'weight': Decimal('0.10'), 'speed': 'express'})
+again, _ = await double(parcel)
+[again.weight, day.year, again.speed.name]"""
+    async with interpreter(node, {"double": double, "rows": lambda: (yield 1)}) as python:
+        assert (await python.run(source)).value == [Decimal("0.40"), 2030, "EXPRESS"]
+        assert "has run, but its result cannot be returned" in (await python.run("rows()")).stderr
 
 
 @SHARED_TOO
 async def test_tool_runs_in_the_context_of_each_step():
-    user, tools = contextvars.ContextVar("user"), Tools()
-    tools.define({"who": lambda: [user.get(), tools.is_calling]})
+    user = contextvars.ContextVar("user")
+    tools = tools_with(lambda: [user.get(), tools.is_calling])
     for name in ("ada", "bob"):
         user.set(name)
-        assert (await tools.step(tools.capabilities["_call_tool"]("who", [], {})))[0] == [name, True]
+        assert (await tools.step(call_tool(tools)))[0] == [name, True]
     assert not tools.is_calling
 
 
@@ -143,7 +178,7 @@ async def test_dates_and_decimals_cross_tools_capabilities_and_variables_alike(n
     async with interpreter(node, {"invoice": invoice}) as python:
         source, values = Tools().define_variables(given)
         await python.run(source, values=values)
-        assert (await python.run(start + use)).value == direct.value == {"2030-01-09": "0.30"}
+        assert (await python.run(start + use)).value == direct.value == {date(2030, 1, 9): Decimal("0.30")}
 
 
 @SHARED_TOO
@@ -157,7 +192,7 @@ async def test_only_numeric_arrays_are_restored():
     np = pytest.importorskip("numpy")
 
     def transpose(rows: np.ndarray, other: np.ndarray | list[int] = ()):
-        return rows.T, type(other).__name__
+        return [rows.T.tolist(), type(other).__name__]
 
     assert await call(transpose, [[1, 2]], [3]) == [[[1], [2]], "list"]
     with pytest.raises(TypeError, match="of numbers"):
@@ -167,9 +202,12 @@ async def test_only_numeric_arrays_are_restored():
 @pytest.mark.slow
 async def test_image_arrives_as_an_image_or_without_pillow_as_a_png_file(node, tmp_path):
     pillow = pytest.importorskip("PIL.Image")
-    assert await call(lambda image: image.getpixel((1, 0)), pack_image("RGB", 2, 1, b"abcdef")) == [*b"def"]
+    assert await call(lambda image: image.getpixel((1, 0)), pack_image("RGB", 2, 1, b"abcdef")) == (*b"def",)
     async with interpreter(node, {"photo": lambda: pillow.frombytes("L", (2, 2), b"abcd")}) as python:
         (tmp_path / "a.png").write_bytes((await python.run("photo()")).value)
+        source, values = Tools().define_variables({"pair": (pillow.new("L", (1, 1)), Decimal(1))})
+        await python.run(source, values=values)
+        assert (await python.run("pair[0][1:4], pair[1]")).value == (b"PNG", Decimal(1))
     with pillow.open(tmp_path / "a.png") as image:
         assert image.tobytes() == b"abcd"
 
@@ -186,20 +224,19 @@ async def test_image_arrives_as_an_image_or_without_pillow_as_a_png_file(node, t
     ],
 )
 async def test_invalid_or_huge_image_is_refused(fields, message):
-    with pytest.raises(ValueError, match=message):
+    with pytest.raises(TypeError, match=message):
         await call(bool, {"$wetware.image": fields})
 
 
 async def test_images_share_a_limit_until_their_call_ends(monkeypatch):
     monkeypatch.setattr(tools_module, "MAX_IMAGE_PIXELS", 10_000)
-    tools = Tools()
-    tools.define({"count": len})
+    tools = tools_with(len)
 
     def send(count):
         images = [pack_image("L", 1, 1, b"a") for _ in range(count)]
-        return tools.capabilities["_call_tool"]("count", [images], {})
+        return call_tool(tools, images)
 
-    with pytest.raises(ValueError, match="send fewer"):
+    with pytest.raises(TypeError, match="send fewer"):
         await send(3)
     assert await send(2) == await send(2) == 2
 

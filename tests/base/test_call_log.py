@@ -3,9 +3,9 @@
 from functools import partial
 
 import pytest
+from tool_calls import call_tool, tools_with
 
 from wetware import Sandbox, exported, leash
-from wetware.agents.tools import Tools
 from wetware.base.guest_protocol.call_log import CallLog
 
 
@@ -58,12 +58,11 @@ async def test_tool_with_invalid_arguments_is_not_listed_as_run():
     async def step():
         for named in {}, {"user": "root"}:
             with pytest.raises((TypeError, PermissionError)):
-                await tools._call("pay", [1], named)
+                await call_tool(tools, 1, **named)
 
-    tools = Tools()
-    tools.define({"pay": partial(pay, user="ada")})
+    tools = tools_with(partial(pay, user="ada"))
     _, log = await tools.step(step())
-    assert log.report().splitlines()[0].endswith("effects remain: pay(1) [did not return]")
+    assert log.report().splitlines()[0].endswith("effects remain: f(1) [did not return]")
 
 
 def test_call_through_a_revoked_leash_is_not_said_to_have_run():

@@ -18,9 +18,9 @@ from typing import Annotated, Any, Generic, NamedTuple, NewType, NotRequired, Ty
 from uuid import UUID
 
 import pytest
+from tool_calls import reply_of_tool, tools_with
 
-from wetware.agents.tool_signatures import ToolSignature
-from wetware.agents.tools import Tools
+from wetware.agents.tool_signatures import signature_text
 from wetware.base.steps import finish
 from wetware.base.values.plain_data import decode, encode_converted
 from wetware.base.values.plain_steps import encode_or_copy
@@ -210,23 +210,13 @@ def test_built_size_covers_a_model_with_defaults():
     assert size >= sum(map(sys.getsizeof, (order, vars(order), order.model_fields_set, order.codes)))
 
 
-def test_tool_keeps_its_plain_arguments_and_describes_its_result():
-    def ship(path: Path, sizes: set[Size]) -> Parcel: ...
-
-    signature, args = ToolSignature("ship", ship), ["a", ["s"]]
-    signature.restore(args, {})
-    assert args == ["a", ["s"]]
-    assert "Records are returned as dict" in signature.description
-
-
 async def reply_of(function, *args, named=None, call_in="caller", is_tool=False):
     """Return the result or the error message that a guest would get."""
     if is_tool:
-        (tools := Tools(call_in=call_in)).define({"f": function})
-        held, args, named = exported(tools.capabilities["_call_tool"]), ("f", args, named or {}), None
+        reply = await reply_of_tool(tools_with(function, call_in=call_in), args, named)
     else:
         held = called_by(exported(function), lambda: CallPlace(call_in or "node").current)
-    reply = await held.invoke("", encode_converted([args, named or {}]), "")
+        reply = await held.invoke("", encode_converted([args, named or {}]), "")
     return reply.get("message") or decode(reply["result"])
 
 
@@ -288,7 +278,7 @@ async def test_guest_cannot_replace_a_keyword_of_a_partial(call_in, is_tool):
         ask = partial(reply_of, function, 1, call_in=call_in, is_tool=is_tool)
         assert await ask(named={"paid": True}) == [1, "ada", {"paid": True}]
         assert "has fixed the argument 'user'" in await ask(named={"user": "bob"})
-    assert ToolSignature("f", fixed).text == "f(limit: int, **filters)"
+    assert signature_text("f", fixed) == "f(limit: int, **filters)"
     assert await reply_of(partial(max, 2), 3, call_in=call_in, is_tool=is_tool) == 3
 
 
@@ -321,7 +311,7 @@ async def test_rows_of_sqlalchemy_can_be_returned():
     assert await reply_of(lambda: rows) == [[[1, "tea"]], [{"id": 1, "name": "tea"}]]
 
 
-async def test_tool_that_gets_a_dictionary_for_its_record_logs_a_hint(caplog):
+async def test_tool_gets_its_record_wherever_it_runs():
     @dataclasses.dataclass
     class Query:
         text: str
@@ -330,8 +320,7 @@ async def test_tool_that_gets_a_dictionary_for_its_record_logs_a_hint(caplog):
         return query.text
 
     assert await reply_of(search, {"text": "tea"}, is_tool=True) == "tea"
-    assert "has failed" in await reply_of(search, {"text": "tea"}, call_in=None, is_tool=True)
-    assert "only if its session has call_in" in caplog.text
+    assert await reply_of(search, {"text": "tea"}, call_in=None, is_tool=True) == "tea"
 
 
 def test_computed_fields_are_not_evaluated():

@@ -3,15 +3,16 @@
 import datetime as dt
 import functools
 import sys
+import types
 import typing
 from decimal import Decimal
 
 import pydantic
 import pytest
+from tool_calls import call_tool, tools_with
 from typed_samples import Colour, Order
 
 from wetware import Proxy, exported, leash
-from wetware.agents.tool_signatures import ToolSignature
 from wetware.base.typed_values.stand_ins import Row
 from wetware.capnp.client import hook_of
 from wetware.errors import RemoteError
@@ -109,7 +110,48 @@ def optional(number: int, *, session=None):
     return [session, number]
 
 
+class Supplying:
+    def __init__(self, function, *, copies=True):
+        self.function = function
+        if copies:
+            functools.update_wrapper(self, function)
+
+    def __get__(self, instance, _owner=None):
+        return self if instance is None else types.MethodType(self, instance)
+
+    def __call__(self, *args, **kwargs):
+        kwargs.setdefault("session", "own")
+        return self.function(*args, **kwargs)
+
+
+def passing_on(function):
+    @functools.wraps(function)
+    def call(*args, **kwargs):
+        return function(*args, **kwargs)
+
+    return call
+
+
+def bare(function):
+    def call(*args, **kwargs):
+        result = function(*args, **kwargs)
+        return result  # noqa: RET504
+
+    return call
+
+
+def bare_supplying(function):
+    def call(*args, **kwargs):
+        return function("own", *args, **kwargs)
+
+    return call
+
+
 class Shop:
+    @Supplying
+    def decorated(self, number: int, session=None):
+        return [session, number]
+
     @by_keyword
     def last(self, number: int, session):
         return [session, number]
@@ -123,6 +165,10 @@ class Shop:
         *(capped(by_position(first)), functools.partial(by_position(first))),
         *(functools.lru_cache(by_default(last)), by_keyword(optional)),
         *(if_none(required), if_false(required), by_merging(required)),
+        *(by_default(optional), if_none(optional), by_merging(optional)),
+        *(Supplying(optional), Supplying(optional, copies=False), Supplying(passing_on(required))),
+        *(passing_on(Supplying(optional)), functools.partial(Supplying(optional)), bare(by_default(last))),
+        *(bare_supplying(first), Shop().decorated),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):
@@ -139,14 +185,6 @@ def annotated_by_hand(function, **annotations):
         return function(number)
 
     call.__annotations__ = annotations
-    return call
-
-
-def passing_on(function):
-    @functools.wraps(function)
-    def call(*args, **kwargs):
-        return function(*args, **kwargs)
-
     return call
 
 
@@ -173,31 +211,61 @@ async def test_undefined_name_in_a_lazy_annotation_disables_no_check(wrap):
     class User(pydantic.BaseModel):
         is_admin: bool = pydantic.Field(default=False, exclude=True)
 
-    def tool(user: User, session: Undefined = None):  # noqa: F821
+    def tool(user: User) -> Undefined:  # noqa: F821
         return user
 
     def double(number: int) -> Undefined:  # noqa: F821
         return 2 * number
 
     with pytest.raises(TypeError, match="user must be a mapping with the keys"):
-        ToolSignature("tool", wrap(tool)).check_hidden_fields([{"is_admin": True}], {})
+        await call_tool(tools_with(wrap(tool)), {"is_admin": True})
     assert await client(wrap(double))(2) == 4
     with pytest.raises(TypeError):
         await client(wrap(double))("two")
 
 
-async def test_default_that_a_decorator_replaces_stays_open_with_a_warning(caplog):
-    call = client(by_default(optional))
-    assert [await call(5), await call(5, session="other")] == [["own", 5], ["other", 5]]
-    assert caplog.text.count("a guest can set the argument 'session' of optional") == 1
+class Counted:
+    def __init__(self, function):
+        functools.update_wrapper(self, function)
+
+    def __call__(self, *args: object, **kwargs: object) -> object:
+        return self.__wrapped__(*args, **kwargs)
 
 
-async def test_default_that_a_decorator_tests_with_get_has_the_warning_too(caplog):
-    def nullable(*, session=None):
-        return session
+@pytest.mark.parametrize("wrap", [Counted, bare, lambda function: bare(Counted(bare(function)))])
+async def test_decorator_of_any_kind_keeps_the_checks_of_each_function(wrap):
+    class Public(pydantic.BaseModel):
+        name: str
 
-    assert await client(if_none(nullable))(session="other") == "other"
-    assert "a guest can set the argument 'session'" in caplog.text
+    class Account(Public):
+        password: str
+
+    def find(number: int) -> Public:
+        return Account(name="ada", password="secret")
+
+    for call in client(wrap(find)), functools.partial(call_tool, tools_with(wrap(find))):
+        assert "secret" not in repr(await call(1))
+        with pytest.raises(TypeError, match="number must be int"):
+            await call("1")
+    assert await client(wrap(of_text))("1") == "1"
+
+
+async def test_wrapper_that_takes_or_changes_something_itself_keeps_its_own_signature():
+    def with_option(function):
+        def call(*args, **kwargs):
+            return [kwargs.pop("note", None), function(*args, **kwargs)]
+
+        return call
+
+    def with_text(function):
+        def call(*args, **kwargs):
+            args = map(str, args)
+            return function(*args, **kwargs)
+
+        return call
+
+    assert await client(with_option(of_text))("1", note=2) == [2, "1"]
+    assert await client(with_text(of_text))(1) == "1"
 
 
 async def test_only_the_hints_of_parameters_must_be_resolved():

@@ -14,10 +14,10 @@ from typing import Annotated, Any, Generic, NamedTuple, Protocol, TypedDict, Typ
 
 import pytest
 from plain_calls import proxy_of
+from tool_calls import call_tool, tools_with
 
 import wetware
 from wetware import Proxy, exported
-from wetware.agents.tools import Tools
 from wetware.base.steps import BRIEF_VALUES
 from wetware.spawn.calls.undeclared_data import outline_of
 
@@ -310,10 +310,9 @@ def test_fields_of_a_listed_exception_are_checked(caplog):
     assert "(value.password)" in only_warning(caplog)
 
 
-def test_tools_have_inherited_hints_and_the_warning(caplog):
-    tools = Tools()
-    tools.define({"get": Users(ADA).get, "find": returning(ROW, PublicDict)})
-    assert [tools._start(name, [], {}) for name in ("get", "find")] == [SHORT, ROW]
+async def test_tools_have_inherited_hints_and_the_warning(caplog):
+    assert (await call_tool(tools_with(Users(ADA).get))).__plain__() == SHORT
+    assert await call_tool(tools_with(returning(ROW, PublicDict))) == ROW
     assert "(value.password)" in only_warning(caplog)
 
 
@@ -409,10 +408,8 @@ def test_none_describes_no_other_value(value, hint, caplog):
     assert "has sent" in only_warning(caplog)
 
 
-def test_tool_warns_of_a_scalar_too(caplog):
-    tools = Tools()
-    tools.define({"login": returning("CANARY", None)})
-    assert tools._start("login", [], {}) == "CANARY"
+async def test_tool_warns_of_a_scalar_too(caplog):
+    assert await call_tool(tools_with(returning("CANARY", None))) == "CANARY"
     assert "has sent" in only_warning(caplog)
 
 

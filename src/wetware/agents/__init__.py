@@ -8,6 +8,6 @@
 is told about a result, and `call_order.py` restores the order of parallel calls.
 
 `tools.py` lets a snippet call the host's tools, through the functions that `_tool_stubs.py` defines in the
-guest. `tool_signatures.py` reads a tool's parameters, and `hidden_arguments.py` refuses those that are hidden
-from the model. The default limits are in `sandbox/agent_limits.py`.
+guest. `framework_tools.py` makes a host function of a framework's tool, and `tool_signatures.py` describes
+it to the model. The default limits are in `sandbox/agent_limits.py`.
 """

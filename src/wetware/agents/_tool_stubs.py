@@ -11,7 +11,7 @@ import opcode
 import sys
 import threading
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,23 +24,34 @@ POLL_INTERVAL_SECONDS: Final = 0.25
 
 
 def create_stub(
-    name: str, description: str, send: GrantedObject, values: ModuleType
+    name: str, description: str, inputs: list[str], send: GrantedObject, values: ModuleType
 ) -> Callable[..., object]:
-    """Return the function for a tool. `send` is the granted capability, and `values` is `plain_values`."""
+    """Return the function for a tool. `send` is the granted capability, and `values` is `plain_values`.
+
+    A tool of smolagents also takes its `inputs` as one dictionary.
+    """
 
     async def call_async(arguments: list[object]) -> object:
         try:
-            return values.unpack_images(await send(*arguments))
+            return _received(await send(*arguments), values)
         except Exception as error:  # noqa: BLE001 - as below
             raise error.with_traceback(None) from None
 
     def call(*args: object, **named: object) -> object:
         try:
-            arguments = values.to_sendable([name, args, named], values.pack_image)
+            if (
+                inputs
+                and len(args) == 1
+                and not named
+                and type(args[0]) is dict
+                and args[0].keys() <= {*inputs}
+            ):
+                args, named = (), args[0]
+            arguments = [name, *_sent(args, named, values)]
             # Otherwise `await tool()` would fail after the tool has run, and a model would repeat its effect.
             if _awaits_result(sys._getframe().f_back):  # noqa: SLF001 - it is documented
                 return call_async(arguments)
-            return values.unpack_images(_call_blocking(send, arguments))
+            return _received(_call_blocking(send, arguments), values)
         except Exception as error:  # noqa: BLE001 - the frames in between would only distract a model
             raise error.with_traceback(None) from None
 
@@ -49,6 +60,44 @@ def create_stub(
         function.__code__ = function.__code__.replace(co_name=name)  # for tracebacks
     call.__module__, call.__doc__ = "__main__", description  # process pools pickle a function by its name
     return call
+
+
+def define_variables(variables: dict[str, object], prefix: str, values: ModuleType) -> None:
+    """Replace each variable with this prefix, which has plain data and its shape, by its value."""
+    for name in [name for name in variables if name.startswith(prefix)]:
+        plain, shape = cast("list[object]", variables.pop(name))
+        plain = values.unpack_images(plain)
+        variables[name.removeprefix(prefix)] = _built(plain, shape) if _keeps_types() else plain
+
+
+def _keeps_types() -> bool:
+    """Return False in an interpreter before 0.6, whose code expects plain data."""
+    return hasattr(sys.modules.get("wetware.base.typed_values.nearest"), "with_packed_images")
+
+
+def _sent(args: tuple[object, ...], named: dict[str, object], values: ModuleType) -> list[object]:
+    if not _keeps_types():
+        return cast("list[object]", values.to_sendable([args, named], values.pack_image))
+    from wetware.base.typed_values.calls import typed_call_data
+    from wetware.base.typed_values.nearest import with_packed_images
+
+    return cast("list[object]", with_packed_images(lambda: typed_call_data(args, named)))
+
+
+def _received(result: object, values: ModuleType) -> object:
+    if not _keeps_types():
+        return values.unpack_images(result)
+    from wetware.base.typed_values.envelope import opened
+
+    packed = opened(result)
+    return _built(values.unpack_images(packed.plain), packed.shape)
+
+
+def _built(plain: object, shape: object) -> object:
+    from wetware.base.typed_values.envelope import Packed
+    from wetware.spawn.calls.received_values import received
+
+    return received(Packed(plain, shape))
 
 
 def _awaits_result(caller: FrameType | None) -> bool:

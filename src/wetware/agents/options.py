@@ -96,12 +96,12 @@ def _installable(options: Options) -> str:
 
 def describe_methods(name: str, thing: object) -> list[str]:
     """Return the signatures through which code calls a granted function or object."""
-    from wetware.agents.tool_signatures import ToolSignature  # a `Sandbox` describes nothing
+    from wetware.agents.tool_signatures import signature_text  # a `Sandbox` describes nothing
 
     lines = []
     for method, function in exported(thing).functions.items():
         about = (inspect.getdoc(getattr(function, "func", function)) or "").partition("\n")[0]
-        called = ToolSignature(f"await {name}{'.' if method else ''}{method}", function).text
+        called = signature_text(f"await {name}{'.' if method else ''}{method}", function)
         lines.append(f"{called} ({about.rstrip('.')})" if about else called)
     return lines
 

@@ -32,8 +32,8 @@ class _Call:
         self._text = text
         self._log = log
 
-    def __enter__(self) -> None:
-        pass
+    def __enter__(self) -> str:
+        return self._text
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         if error is not None:

@@ -7,17 +7,20 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from typing import TYPE_CHECKING, Final, cast
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from wetware.base.typed_values.scalars import zone_key
 from wetware.base.values.declared_fields import conversion_of
-from wetware.base.values.plain_values import as_built_in, is_image, is_instance_of, to_sendable
+from wetware.base.values.plain_values import as_built_in, is_image, is_instance_of, pack_image, to_sendable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from decimal import Decimal
 
-__all__ = ["nearest"]
+__all__ = ["nearest", "with_packed_images"]
+
+_T = TypeVar("_T")
 
 _BUILT_IN: Final[Mapping[type, Callable[..., object]]] = {
     str: str.__str__,  # its own `__str__` may give another text
@@ -32,6 +35,16 @@ _BUILT_FROM_TEXT: Final = (
     ("pathlib", "PurePosixPath"),  # a `Path` names another file in the receiver
     ("uuid", "UUID"),
 )
+_PACKS_IMAGES: Final = ContextVar("packs_images", default=False)
+
+
+def with_packed_images(packing: Callable[[], _T]) -> _T:
+    """Call a function in which an image is replaced by the result of `pack_image`, and not by a PNG file."""
+    token = _PACKS_IMAGES.set(True)
+    try:
+        return packing()
+    finally:
+        _PACKS_IMAGES.reset(token)
 
 
 def nearest(value: object) -> object:
@@ -54,7 +67,7 @@ def nearest(value: object) -> object:
     own: type = type(value)
     is_array = is_instance_of(value, "numpy", "generic", "ndarray")
     if is_array or is_image(value) or conversion_of(own) in {"text", "url"}:
-        return to_sendable(value)
+        return to_sendable(value, pack_image) if _PACKS_IMAGES.get() else to_sendable(value)
     return value
 
 

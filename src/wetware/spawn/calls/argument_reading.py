@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
@@ -24,9 +24,19 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.calls.typed import Arguments
 
-__all__ = ["reading_arguments", "reading_typed_arguments", "unpacker_for"]
+__all__ = ["CallAdapter", "reading_arguments", "reading_typed_arguments", "unpacker_for"]
 
 _ARRIVAL_BYTES: Final = 512
+
+
+class CallAdapter(Protocol):
+    """Makes a call that of an agent's tool. It carries no handles, and its images are packed."""
+
+    def reading(self, sent: object, encoded: bytes | memoryview) -> Steps[object]:
+        """Return the arguments in a call, which `sent` has decoded. Raises `TypeError` or `ValueError`."""
+
+    def shown_error(self, error: Exception, *, has_run: bool) -> Exception | None:
+        """Return what the caller gets if the function or its result fails, or None for the usual rules."""
 
 
 def reading_arguments(
@@ -37,6 +47,7 @@ def reading_arguments(
     shapes: bytes | memoryview = b"",
     sender: Sender | None = None,
     parts: bytes | memoryview = b"",
+    adapter: CallAdapter | None = None,
 ) -> Steps[tuple[Arguments, int, bool]]:
     """Return a call's checked arguments, their memory beyond their message, and whether it is typed.
 
@@ -48,6 +59,8 @@ def reading_arguments(
         yield from restoring_call(sent, parts)
     is_measured = not IS_GUEST and (len(arguments) > SMALL_BYTES or parts)
     size = (yield from measuring(sent)) if is_measured else 0
+    if adapter is not None:
+        sent, handles = (yield from adapter.reading(sent, arguments)), ()
     packed = take_shape(sent)
     unclaimed: list[Unclaimed] = []
     if (places := take_places(sent)) is not None:
@@ -72,8 +85,6 @@ def reading_typed_arguments(
     function: Callable[..., object], packed: Packed, sender: Sender | None = None
 ) -> Steps[tuple[Arguments, int]]:
     """Return the checked arguments of a typed call, and the memory of the values that were built."""
-    if getattr(function, "refuses_typed", False) is True:
-        raise TypeError("this function takes only plain data: call it without `typed`")
     sent, unpacked = yield from unpacking_arguments(packed, unpacker_for(function, sender))
     converted, built = yield from with_built_size(converting_arguments(function, sent))
     return converted, unpacked + built

@@ -1,92 +1,171 @@
-"""Finds the parameters of a function that its decorators supply, such as a database session.
+"""Looks through a function's decorators: for its type hints, and for the parameters that they supply.
 
-`functools.wraps` makes a wrapper show the inner function's signature, so the wrapper itself must be read.
-A parameter counts only if the wrapper does not take it from the caller. In doubt, the signature stays.
+A decorator's *wrapper* is a function, or an object with `__call__`. It names the inner function in
+`__wrapped__`, or else must pass all its arguments on to just one function. A wrapper shows nothing of what it
+adds, such as a database session, so its source must be read. A parameter counts as supplied only if the
+wrapper does not take it from the caller. In doubt, the signature stays.
 """
 
 from __future__ import annotations
 
 import ast
 import inspect
-import logging
 from contextlib import suppress
 from functools import lru_cache
 from tokenize import TokenError
+from types import FunctionType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.base.values.declared_fields import signature_of
+from wetware.base.values.declared_fields import signature_of, written_hints
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
-    from types import CodeType, FunctionType
+    from types import CodeType
 
-__all__ = ["open_signature", "supplied_names"]
+    _Function = Callable[..., object]
+
+__all__ = ["declaring_function", "is_wrapping_object", "open_signature", "passed_on_from", "supplied_names"]
 
 _PARAMETER: Final = inspect.Parameter
 _VARIADIC: Final = (_PARAMETER.VAR_POSITIONAL, _PARAMETER.VAR_KEYWORD)
+_VARIADIC_CODE: Final = inspect.CO_VARARGS | inspect.CO_VARKEYWORDS
 
 
-class _Supplied(NamedTuple):
-    """The arguments that a wrapper adds. If one of `only_if_absent` has a default, it stays open."""
+class _Reading(NamedTuple):
+    """What a wrapper's source shows.
+
+    Attributes:
+        positions, keywords: The arguments that it adds.
+        takes: The keywords that it reads itself.
+        callees: The names of the inner function that it calls with all its arguments.
+        returns_result: Whether it returns nothing but the result of such a call.
+    """
 
     positions: Collection[int] = ()
     keywords: Collection[str] = ()
-    only_if_absent: Collection[str] = ()
+    takes: Collection[str] = ()
+    callees: Collection[str] = ()
+    returns_result: bool = False
 
 
-def open_signature(function: Callable[..., object]) -> inspect.Signature:
+class _Wrapper(NamedTuple):
+    """One decorator.
+
+    Attributes:
+        own: Its function, or its `__call__` as a method; None if that is native, as for `lru_cache`.
+    """
+
+    own: _Function | None
+    inner: _Function
+    reading: _Reading = _Reading()
+
+
+def open_signature(function: _Function) -> inspect.Signature:
     """Return the signature with which a function or a method is called."""
-    signature = signature_of(function)
-    wrapper = _wrapper_of(function)
-    if wrapper is None:
-        return signature
-    parameters = _open_parameters(wrapper)
-    if wrapper is not function and parameters and parameters[0].kind not in _VARIADIC:
-        del parameters[0]  # self
-    return signature.replace(parameters=parameters)
+    return _signature_behind(function, is_open=True)
 
 
 def supplied_names(function: object) -> set[str]:
     """Return the parameters that `open_signature` leaves out."""
     if callable(function) and _wrapper_of(function) is not None:
-        with suppress(TypeError, ValueError):  # a tool needs no signature
-            return signature_of(function).parameters.keys() - open_signature(function).parameters.keys()
+        with suppress(TypeError, ValueError):  # a built-in function may have no signature
+            declared = _signature_behind(function, is_open=False)
+            return declared.parameters.keys() - open_signature(function).parameters.keys()
     return set()
 
 
-def _wrapper_of(function: object) -> object:
-    own = function.__func__ if inspect.ismethod(function) else function
-    attributes = vars(own) if inspect.isroutine(own) and hasattr(own, "__dict__") else {}
-    return own if "__wrapped__" in attributes and "__signature__" not in attributes else None
-
-
-@lru_cache(256)  # once for each
-def _warn_of_open_default(function: str, name: str) -> None:
-    logging.getLogger("wetware").warning(
-        "a guest can set the argument %r of %s, because its decorator only replaces a default: "
-        "to prevent that, remove the parameter's default",
-        name,
-        function,
+def declaring_function(function: object) -> object:
+    """Return the function that has the type hints of a callable's parameters."""
+    wrapper = _wrapper_of(function)
+    has_copied_hints = inspect.isfunction(getattr(function, "__func__", function)) and hasattr(
+        function, "__wrapped__"
     )
+    if wrapper is not None and not (has_copied_hints and written_hints(function)):
+        return declaring_function(wrapper.inner)
+    return function if inspect.isroutine(function) else type(function).__call__
 
 
-def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
-    inner = open_signature(vars(wrapper)["__wrapped__"]).parameters
-    if not inspect.isfunction(wrapper):  # such as `lru_cache`, which passes its arguments on
+def passed_on_from(function: object) -> object:
+    """Return the inner function whose result a wrapper returns unchanged, or None."""
+    wrapper = _wrapper_of(function)
+    return wrapper.inner if wrapper is not None and wrapper.reading.returns_result else None
+
+
+def is_wrapping_object(method: _Function) -> bool:
+    """Return whether a method is the `__call__` of a decorator, whose instances wrap different functions."""
+    return _object_behind(method) is not method and _wrapper_of(method) is not None
+
+
+def _object_behind(function: object) -> object:
+    """Return the callable object of which a function is the method `__call__`, or else the function."""
+    is_call = inspect.ismethod(function) and function.__func__ is type(function.__self__).__call__
+    return function.__self__ if inspect.ismethod(function) and is_call else function
+
+
+def _wrapper_of(function: object) -> _Wrapper | None:
+    holder = _object_behind(function)
+    holder = holder.__func__ if inspect.ismethod(holder) else holder
+    attributes = getattr(holder, "__dict__", None)
+    if type(attributes) is not dict or "__signature__" in attributes:
+        return None
+    named = attributes.get("__wrapped__")
+    if type(holder) is FunctionType:
+        own, code, variables = holder, holder.__code__, _closure_of(holder)
+    elif callable(holder) and type(method := type(holder).__call__) is FunctionType:
+        own, code = holder.__call__, method.__code__
+        if not code.co_flags & _VARIADIC_CODE and written_hints(method).keys() - {"return"}:
+            return None  # it declares its own parameters
+        variables = {f"{code.co_varnames[0]}.{name}": each for name, each in attributes.items()}
+    else:
+        return _Wrapper(None, named) if callable(named) else None
+    skipped = int(own is not holder)  # self
+    if callable(named):
+        names = frozenset(name for name, each in variables.items() if each is named)
+        return _Wrapper(own, named, _read(code, names, skipped))
+    candidates = frozenset(name for name, each in variables.items() if callable(each) and each is not holder)
+    if not (candidates and code.co_flags & inspect.CO_VARARGS) or code.co_name == "<lambda>":
+        return None
+    reading = _read(code, candidates, skipped)
+    if len(reading.callees) != 1:
+        return None
+    inner = variables[min(reading.callees)]
+    with suppress(TypeError, ValueError):  # as above
+        if not inspect.isclass(inner) and {*reading.takes} <= signature_of(inner).parameters.keys():
+            return _Wrapper(own, inner, reading)
+    return None
+
+
+def _closure_of(function: FunctionType) -> dict[str, _Function]:
+    variables = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # the cell is empty
+            variables[name] = cell.cell_contents
+    return variables
+
+
+def _signature_behind(function: _Function, *, is_open: bool) -> inspect.Signature:
+    if (wrapper := _wrapper_of(function)) is None:
+        return signature_of(function)
+    inner = _signature_behind(wrapper.inner, is_open=is_open)
+    parameters = _open_parameters(wrapper, inner) if is_open else list(inner.parameters.values())
+    if inspect.ismethod(_object_behind(function)) and parameters and parameters[0].kind not in _VARIADIC:
+        del parameters[0]  # self
+    return inner.replace(parameters=parameters)
+
+
+def _open_parameters(wrapper: _Wrapper, signature: inspect.Signature) -> list[inspect.Parameter]:
+    inner = signature.parameters
+    if wrapper.own is None:
         return list(inner.values())
-    own = signature_of(wrapper, follow_wrapped=False).parameters
+    own = signature_of(wrapper.own, follow_wrapped=False).parameters
     if own.keys() < inner.keys() and not any(each.kind in _VARIADIC for each in own.values()):
         return list(own.values())
-    supplied = _supplied_by(wrapper.__code__, _names_of_inner(wrapper))
     parameters = []
     needs_keywords = False
     for position, each in enumerate(inner.values()):
         is_positional = each.kind <= _PARAMETER.POSITIONAL_OR_KEYWORD
-        is_overridable = each.name in supplied.only_if_absent and each.default is not each.empty
-        if is_overridable and each.name in supplied.keywords:  # released programs may pass it
-            _warn_of_open_default(wrapper.__qualname__, each.name)
-        is_named = each.name in supplied.keywords and not is_overridable
-        if is_named or (is_positional and position in supplied.positions):
+        is_named = each.name in wrapper.reading.keywords
+        if is_named or (is_positional and position in wrapper.reading.positions):
             # A later argument by position would land on the one that is supplied by name.
             needs_keywords |= is_positional and is_named
         elif needs_keywords and is_positional:
@@ -94,15 +173,6 @@ def _open_parameters(wrapper: object) -> list[inspect.Parameter]:
         elif not (needs_keywords and each.kind is _PARAMETER.VAR_POSITIONAL):
             parameters.append(each)
     return parameters
-
-
-def _names_of_inner(wrapper: FunctionType) -> frozenset[str]:
-    names = set()
-    for name, cell in zip(wrapper.__code__.co_freevars, wrapper.__closure__ or (), strict=True):
-        with suppress(ValueError):  # the cell is empty
-            if cell.cell_contents is vars(wrapper)["__wrapped__"]:
-                names.add(name)
-    return frozenset(names)
 
 
 def _tested_for_absence(node: ast.AST) -> ast.AST | None:
@@ -113,50 +183,56 @@ def _tested_for_absence(node: ast.AST) -> ast.AST | None:
     return None
 
 
-def _keys_around(merged: ast.Dict, kwargs: str | None) -> tuple[set[str], set[str]]:
-    """Return the keys before and after `**kwargs` in a display such as `{"user": user, **kwargs}`."""
-    keys = [str(key.value) if isinstance(key, ast.Constant) else "" for key in merged.keys]
-    for at, (key, value) in enumerate(zip(merged.keys, merged.values, strict=True)):
-        if key is None and isinstance(value, ast.Name) and value.id == kwargs:
-            return set(keys[:at]), set(keys[at + 1 :])
-    return set(), set()
+def _keys_beside(merged: ast.Dict, kwargs: str | None) -> set[str]:
+    """Return the keys that a display such as `{"user": user, **kwargs}` adds."""
+    pairs = list(zip(merged.keys, merged.values, strict=True))
+    if any(key is None and isinstance(value, ast.Name) and value.id == kwargs for key, value in pairs):
+        return {str(key.value) for key, _ in pairs if isinstance(key, ast.Constant)}
+    return set()
+
+
+def _returns_only(calls: Collection[ast.AST], nodes: Collection[ast.AST]) -> bool:
+    """Return whether each `return` has one of these calls, or a variable that only they are assigned to."""
+    results = {*calls, *(each for each in nodes if isinstance(each, ast.Await) and each.value in calls)}
+    assigned = {each.targets[0] for each in nodes if isinstance(each, ast.Assign) and each.value in results}
+    stores = [each for each in nodes if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)]
+    names = {each.id for each in stores} - {each.id for each in stores if each not in assigned}
+    returned = [each.value for each in nodes if isinstance(each, ast.Return) and each.value is not None]
+    return bool(returned) and all(each in results or getattr(each, "id", "") in names for each in returned)
 
 
 @lru_cache(256)
-def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
-    """Return what a wrapper adds when it calls one of these variables."""
+def _read(code: CodeType, inner: frozenset[str], skipped: int) -> _Reading:
+    """Read a wrapper that calls one of these variables. It does not pass its first `skipped` parameters."""
     positions: set[int] = set()
     keywords: set[str] = set()
-    tested: set[str] = set()
+    calls: dict[ast.AST, str] = {}
     try:
         nodes = list(ast.walk(ast.parse(f"if True:\n{inspect.getsource(code)}")))
     except OSError, SyntaxError, TokenError:
-        return _Supplied()
+        return _Reading()
     named, args, kwargs = inspect.getargs(code)
+    del named[:skipped]
     read: set[str] = set()
     conditions = {_tested_for_absence(node) for node in nodes}
     for node in nodes:
         match node:
             case ast.Name(id=name, ctx=ast.Store()) if name == args:
-                return _Supplied()
+                return _Reading()
             case ast.Subscript(ast.Name(name), ast.Constant(str(key)), context) if name == kwargs:
                 (keywords if isinstance(context, ast.Store) else read).add(key)
             case ast.Call(ast.Attribute(ast.Name(name), "setdefault"), [ast.Constant(str(key)), _]) if (
                 name == kwargs
             ):
                 keywords.add(key)
-                tested.add(key)
             case ast.Call(ast.Attribute(ast.Name(name), "update"), []) if name == kwargs:
                 keywords |= {each.arg for each in node.keywords if each.arg}
             case ast.Call(ast.Attribute(ast.Name(name)), [ast.Constant(str(key)), *_]) if name == kwargs:
-                (tested if node in conditions else read).add(key)  # as by `get` or `pop`
+                if node not in conditions:
+                    read.add(key)  # as by `get` or `pop`
             case ast.Dict():
-                defaults, fixed = _keys_around(node, kwargs)
-                keywords |= defaults | fixed
-                tested |= defaults
-            case ast.Compare(ast.Constant(str(key)), _, [ast.Name(name)]) if name == kwargs:
-                tested.add(key)
-            case ast.Call(ast.Name(name)) if name in inner:
+                keywords |= _keys_beside(node, kwargs)
+            case ast.Call(callee) if ast.unparse(callee) in inner:
                 given = [ast.unparse(each) for each in node.args]
                 by_name = {each.arg: ast.unparse(each.value) for each in node.keywords if each.arg}
                 if args and given[-1:] != [f"*{args}"]:
@@ -165,4 +241,5 @@ def _supplied_by(code: CodeType, inner: frozenset[str]) -> _Supplied:
                 if {*named} <= {*leading, *by_name.values()} and not any(each[0] == "*" for each in leading):
                     positions |= {at for at, each in enumerate(leading) if each not in named}
                     keywords |= {key for key, each in by_name.items() if each not in named}
-    return _Supplied(positions, keywords - read, tested)
+                    calls[node] = ast.unparse(callee)
+    return _Reading(positions, keywords - read, read, {*calls.values()}, _returns_only(calls, nodes))

@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, TypeVar
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.nearest import with_packed_images
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack, with_raw_arrays
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import alternatives_of, class_of, declared_for, is_record
 from wetware.base.values.plain_steps import encode_or_copy
-from wetware.base.values.plain_values import marking_decimals, to_sendable
+from wetware.base.values.plain_values import marking_decimals, pack_image, to_sendable
 from wetware.base.values.raw_parts import find_parts, split_result
 from wetware.spawn.calls.handles import split_handles
 
@@ -132,16 +133,23 @@ class ReplyForm(NamedTuple):
         keeps_decimals: Whether the call has offered its types to an actor (`offered_types.py`).
         is_for_creator: Whether the caller is this actor's creator, which gets the details of errors.
         accepts_parts: Whether a result without handles may have raw parts and arrays.
+        packs_images: Whether images travel as pixels, and not as PNG files.
     """
 
     is_typed: bool
     keeps_decimals: bool
     is_for_creator: bool
     accepts_parts: bool = False
+    packs_images: bool = False
 
     def encode(self, result: object, hint: ResultHint | None) -> tuple[Encoded, dict[str, object]]:
         """Return an encoded result, and the reply's other fields. Raises `LocalError`, also for a handle."""
-        if not (self.is_typed or self.keeps_decimals or (self.accepts_parts and find_parts(result))):
+        if not (
+            self.is_typed
+            or self.keeps_decimals
+            or self.packs_images
+            or (self.accepts_parts and find_parts(result))
+        ):
             # A shortcut, which converts only if it must.
             return encode_or_copy(result) if hint is None else hint.encode(result), {}
         if self.accepts_parts:
@@ -160,7 +168,10 @@ class ReplyForm(NamedTuple):
 
     def _converted(self, value: object, declared: Declared | None) -> object:
         if self.is_typed:
-            return pack(value, declared)
+            packing = partial(pack, value, declared)
+            return with_packed_images(packing) if self.packs_images else packing()
+        if self.packs_images:
+            return to_sendable(value, pack_image, declared)
         if self.keeps_decimals:
             return to_sendable(value, marking_decimals, declared)
         return to_sendable(value, declared=declared)
