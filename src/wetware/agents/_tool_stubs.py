@@ -46,7 +46,7 @@ def create_stub(
                 and type(args[0]) is dict
                 and args[0].keys() <= {*inputs}
             ):
-                args, named = (), args[0]
+                named, args = args[0], ()
             arguments = [name, *_sent(args, named, values)]
             # Otherwise `await tool()` would fail after the tool has run, and a model would repeat its effect.
             if _awaits_result(sys._getframe().f_back):  # noqa: SLF001 - it is documented

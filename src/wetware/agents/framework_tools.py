@@ -32,11 +32,13 @@ from wetware.spawn.calls.shielding import marks_of
 from wetware.spawn.calls.typed import check_not_fixed, declare_results, result_hint_of
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator, Mapping
+    from collections.abc import Awaitable, Iterator, Mapping
 
     from wetware.base.values.declared_fields import Declared
 
-    _Function = Callable[..., object]
+    class _Function(Protocol):
+        def __call__(self, *args: object, **named: object) -> object: ...
+
 
 __all__ = ["as_host_function", "is_langchain_tool"]
 

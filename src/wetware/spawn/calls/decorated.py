@@ -109,20 +109,23 @@ def _wrapper_of(function: object) -> _Wrapper | None:
     if type(attributes) is not dict or "__signature__" in attributes:
         return None
     named = attributes.get("__wrapped__")
+    own: _Function
     if type(holder) is FunctionType:
         own, code, variables = holder, holder.__code__, _closure_of(holder)
     elif callable(holder) and type(method := type(holder).__call__) is FunctionType:
         own, code = holder.__call__, method.__code__
         if not code.co_flags & _VARIADIC_CODE and written_hints(method).keys() - {"return"}:
             return None  # it declares its own parameters
-        variables = {f"{code.co_varnames[0]}.{name}": each for name, each in attributes.items()}
+        variables = {
+            f"{code.co_varnames[0]}.{name}": each for name, each in attributes.items() if callable(each)
+        }
     else:
         return _Wrapper(None, named) if callable(named) else None
     skipped = int(own is not holder)  # self
     if callable(named):
         names = frozenset(name for name, each in variables.items() if each is named)
         return _Wrapper(own, named, _read(code, names, skipped))
-    candidates = frozenset(name for name, each in variables.items() if callable(each) and each is not holder)
+    candidates = frozenset(name for name, each in variables.items() if each is not holder)
     if not (candidates and code.co_flags & inspect.CO_VARARGS) or code.co_name == "<lambda>":
         return None
     reading = _read(code, candidates, skipped)
@@ -139,7 +142,8 @@ def _closure_of(function: FunctionType) -> dict[str, _Function]:
     variables = {}
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # the cell is empty
-            variables[name] = cell.cell_contents
+            if callable(cell.cell_contents):
+                variables[name] = cell.cell_contents
     return variables
 
 

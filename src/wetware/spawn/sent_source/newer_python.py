@@ -30,11 +30,11 @@ def newer_feature(tree: ast.AST, builtin_names: Collection[str]) -> str | None:
         if name in builtin_names and hasattr(builtins, name)
     ]
     for node in ast.walk(tree):
-        match node:
-            case ast.DictComp(value=None) | ast.expr(elt=ast.Starred()):
-                found.append(f"unpacking in the comprehension `{ast.unparse(node):.60}`")
-            case ast.MatchValue(ast.UnaryOp(ast.UAdd()) | ast.BinOp(ast.UnaryOp(ast.UAdd()))):
-                found.append(f"the sign of the pattern `{ast.unparse(node):.60}`")
+        is_unpacked_mapping = isinstance(node, ast.DictComp) and vars(node).get("value") is None
+        if is_unpacked_mapping or isinstance(getattr(node, "elt", None), ast.Starred):
+            found.append(f"unpacking in the comprehension `{ast.unparse(node):.60}`")
+        elif isinstance(node, ast.MatchValue) and ast.unparse(node).startswith("+"):
+            found.append(f"the sign of the pattern `{ast.unparse(node):.60}`")
     if not found:
         return None
     return f"{found[0]} needs Python {_HOST_VERSION}, and guests have {PYTHON_VERSION}: write it without that"
