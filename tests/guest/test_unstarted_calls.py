@@ -129,6 +129,7 @@ FORGOTTEN = (
     "kept = types.SimpleNamespace(call=allowed('ada'), last=1)",
     "kept = [own() for _ in 'ab']",
     "own()",
+    "kept = {'call': own(), 'last': 1}",
     "asyncio.sleep(1); 1",
     "allowed('ada'); sys.exit()",
 )
@@ -138,6 +139,9 @@ STARTED = (
     "assert inspect.iscoroutinefunction(door.allows)",
     "await asyncio.wait_for(asyncio.gather(allowed('a'), door.allows('b'), own()), 99)",
     "await own(); task = asyncio.create_task(asyncio.wait_for(allowed('ada'), 99))",
+    "await own(); loop = asyncio.get_running_loop(); loop.call_later(99, loop.create_task, allowed('a')); 1",
+    "from unittest.mock import AsyncMock; AsyncMock()(1); 1",
+    "await own()\ntry: asyncio.run(own())\nexcept RuntimeError: await own()",
     "threading.Thread(target=asyncio.run, args=[own()]).start()",
     "try: await asyncio.wait_for(asyncio.sleep(99, own()), 0.001)\nexcept TimeoutError: pass",
 )
@@ -173,7 +177,11 @@ queue.put_nowait(note(1))"""
         for source in "del kept; import gc; gc.collect()", queued, "await asyncio.sleep(0); await note(2)":
             result = await python.run(source)
             assert (result.ok, result.stderr) == (True, ""), source
-    assert sorted(calls) == [1, 2]
+        handled = "await own(); sent = [note(0)]\ntry: int('x')\nexcept ValueError: pass"
+        for source in "queue.put_nowait(note(3)); kept = note(0)", handled:
+            assert "never started" in (await python.run(source)).error.message, source
+        await python.run("await queue.put(note(4))\nwhile not queue.empty(): await note(5)\nawait note(5)")
+    assert {*calls} == {1, 2, 3, 4, 5}
 
 
 @pytest.mark.slow

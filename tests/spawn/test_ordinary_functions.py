@@ -132,6 +132,20 @@ def passing_on(function):
     return call
 
 
+class Private:
+    __slots__ = ("__function",)
+
+    def __init__(self, function):
+        self.__function = function
+
+    def __call__(self, *args, **kwargs):
+        return self.__function(*args, **{"session": "own", **kwargs})
+
+
+def open_ended(number: int, **more):
+    return [more["session"], number]
+
+
 def bare(function):
     def call(*args, **kwargs):
         result = function(*args, **kwargs)
@@ -168,7 +182,8 @@ class Shop:
         *(by_default(optional), if_none(optional), by_merging(optional)),
         *(Supplying(optional), Supplying(optional, copies=False), Supplying(passing_on(required))),
         *(passing_on(Supplying(optional)), functools.partial(Supplying(optional)), bare(by_default(last))),
-        *(bare_supplying(first), Shop().decorated),
+        *(bare_supplying(first), Shop().decorated, Private(optional), by_default(open_ended)),
+        *(wrap(functools.partial(optional, session="own")) for wrap in (passing_on, bare, Supplying)),
     ],
 )
 async def test_caller_cannot_set_what_a_decorator_supplies(function):
@@ -264,6 +279,14 @@ async def test_wrapper_that_takes_or_changes_something_itself_keeps_its_own_sign
 
         return call
 
+    def with_number(function):
+        def call(number: int, *args, **kwargs):
+            number = str(number)
+            return function(number, *args, **kwargs)
+
+        return call
+
+    assert await client(with_number(of_text))(1) == "1"
     assert await client(with_option(of_text))("1", note=2) == [2, "1"]
     assert await client(with_text(of_text))(1) == "1"
 

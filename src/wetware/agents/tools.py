@@ -29,6 +29,7 @@ from wetware.base.typed_values.packing import pack
 from wetware.base.values.plain_values import IMAGE_KEY, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallPlace
+from wetware.spawn.calls.call_errors import REPORTED_ERRORS
 from wetware.spawn.calls.error_replies import RESULT_PROBLEM, error_reply
 from wetware.spawn.calls.object_server import ExportedObject
 from wetware.spawn.options import CallIn
@@ -213,7 +214,7 @@ class _ToolCall:
         if has_run:  # a model would otherwise repeat the call
             problem = f"{self._name} {RESULT_PROBLEM}: {error}"
             return RuntimeError(problem) if isinstance(error, LocalError) else None
-        if isinstance(error, self._server.reported_errors):
+        if isinstance(error, self._server.reported_errors) and not isinstance(error, REPORTED_ERRORS):
             shown = RuntimeError(f"{type(error).__name__}: {error}")
             shown.__cause__ = error  # which may quote the host's data
             return shown

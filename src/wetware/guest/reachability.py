@@ -11,19 +11,17 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["can_reach"]
+__all__ = ["reached"]
 
 
-def can_reach(roots: Iterable[object], targets: Iterable[object]) -> bool:
-    """Return whether `roots` lead to a target. Computed names and modules not yet imported are missed."""
+def reached(roots: Iterable[object], targets: Iterable[object]) -> set[int]:
+    """Return the ids of the targets that `roots` lead to. It misses computed names, and later imports."""
     pending, wanted, seen, names = [*roots], {*map(id, targets)}, set[int](), set[str]()
     namespaces: dict[int, dict[str, object]] = {0: dict(sys.modules)}  # for imports inside functions
-    while pending and wanted:
+    while pending and not wanted <= seen:
         while pending:
             if id(value := pending.pop()) in seen:
                 continue
-            if id(value) in wanted:
-                return True
             seen.add(id(value))
             if type(value) is CodeType:
                 names.update(value.co_names)
@@ -40,4 +38,4 @@ def can_reach(roots: Iterable[object], targets: Iterable[object]) -> bool:
                 pending += filter(gc.is_tracked, gc.get_referents(value))
         named = (each[name] for each in namespaces.values() for name in names & each.keys())
         pending = [each for each in named if id(each) not in seen]
-    return False
+    return wanted & seen

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import ast
 import inspect
+import re
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from tokenize import TokenError
 from types import FunctionType
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     _Function = Callable[..., object]
 
-__all__ = ["declaring_function", "is_wrapping_object", "open_signature", "passed_on_from", "supplied_names"]
+__all__ = ["declaring_function", "may_wrap", "open_signature", "passed_on_from", "supplied_names"]
 
 _PARAMETER: Final = inspect.Parameter
 _VARIADIC: Final = (_PARAMETER.VAR_POSITIONAL, _PARAMETER.VAR_KEYWORD)
@@ -39,6 +40,7 @@ class _Reading(NamedTuple):
         takes: The keywords that it reads itself.
         callees: The names of the inner function that it calls with all its arguments.
         returns_result: Whether it returns nothing but the result of such a call.
+        converts: Whether it assigns to one of its named parameters.
     """
 
     positions: Collection[int] = ()
@@ -46,6 +48,7 @@ class _Reading(NamedTuple):
     takes: Collection[str] = ()
     callees: Collection[str] = ()
     returns_result: bool = False
+    converts: bool = False
 
 
 class _Wrapper(NamedTuple):
@@ -62,20 +65,33 @@ class _Wrapper(NamedTuple):
 
 def open_signature(function: _Function) -> inspect.Signature:
     """Return the signature with which a function or a method is called."""
-    return _signature_behind(function, is_open=True)
+    if isinstance(function, partial):
+        return _signature_of_partial(function)
+    if (wrapper := _wrapper_of(function)) is None:
+        return signature_of(function)
+    inner = open_signature(wrapper.inner)
+    parameters = _open_parameters(wrapper, inner)
+    if inspect.ismethod(_object_behind(function)) and parameters and parameters[0].kind not in _VARIADIC:
+        del parameters[0]  # self
+    return inner.replace(parameters=parameters)
 
 
 def supplied_names(function: object) -> set[str]:
-    """Return the parameters that `open_signature` leaves out."""
-    if callable(function) and _wrapper_of(function) is not None:
-        with suppress(TypeError, ValueError):  # a built-in function may have no signature
-            declared = _signature_behind(function, is_open=False)
-            return declared.parameters.keys() - open_signature(function).parameters.keys()
-    return set()
+    """Return the keywords that a `partial` or a decorator supplies, at any depth."""
+    if isinstance(function, partial):
+        return {*function.keywords, *supplied_names(function.func)}
+    if not callable(function) or (wrapper := _wrapper_of(function)) is None:
+        return set()
+    names = {*wrapper.reading.keywords, *supplied_names(wrapper.inner)}  # the function may take any keyword
+    with suppress(TypeError, ValueError):  # a built-in function may have no signature
+        names |= open_signature(wrapper.inner).parameters.keys() - open_signature(function).parameters.keys()
+    return names
 
 
 def declaring_function(function: object) -> object:
     """Return the function that has the type hints of a callable's parameters."""
+    if isinstance(function, partial):
+        return declaring_function(function.func)
     wrapper = _wrapper_of(function)
     has_copied_hints = inspect.isfunction(getattr(function, "__func__", function)) and hasattr(
         function, "__wrapped__"
@@ -91,9 +107,14 @@ def passed_on_from(function: object) -> object:
     return wrapper.inner if wrapper is not None and wrapper.reading.returns_result else None
 
 
-def is_wrapping_object(method: _Function) -> bool:
-    """Return whether a method is the `__call__` of a decorator, whose instances wrap different functions."""
-    return _object_behind(method) is not method and _wrapper_of(method) is not None
+def may_wrap(holder: object) -> bool:
+    """Return False if a callable object is no decorator. This is quick."""
+    code = getattr(type(holder).__call__, "__code__", None)
+    return code is None or bool(code.co_flags & inspect.CO_VARARGS) or "__wrapped__" in _attributes_of(holder)
+
+
+def _attributes_of(holder: object) -> dict[str, object]:
+    return found if type(found := getattr(holder, "__dict__", None)) is dict else {}
 
 
 def _object_behind(function: object) -> object:
@@ -105,8 +126,8 @@ def _object_behind(function: object) -> object:
 def _wrapper_of(function: object) -> _Wrapper | None:
     holder = _object_behind(function)
     holder = holder.__func__ if inspect.ismethod(holder) else holder
-    attributes = getattr(holder, "__dict__", None)
-    if type(attributes) is not dict or "__signature__" in attributes:
+    attributes = _attributes_of(holder)
+    if "__signature__" in attributes or isinstance(holder, type | partial):
         return None
     named = attributes.get("__wrapped__")
     own: _Function
@@ -116,9 +137,7 @@ def _wrapper_of(function: object) -> _Wrapper | None:
         own, code = holder.__call__, method.__code__
         if not code.co_flags & _VARIADIC_CODE and written_hints(method).keys() - {"return"}:
             return None  # it declares its own parameters
-        variables = {
-            f"{code.co_varnames[0]}.{name}": each for name, each in attributes.items() if callable(each)
-        }
+        variables = _functions_in(holder, code)
     else:
         return _Wrapper(None, named) if callable(named) else None
     skipped = int(own is not holder)  # self
@@ -129,7 +148,8 @@ def _wrapper_of(function: object) -> _Wrapper | None:
     if not (candidates and code.co_flags & inspect.CO_VARARGS) or code.co_name == "<lambda>":
         return None
     reading = _read(code, candidates, skipped)
-    if len(reading.callees) != 1:
+    has_own_types = not written_hints(own).keys().isdisjoint(inspect.getargs(code).args)
+    if len(reading.callees) != 1 or has_own_types or reading.converts:
         return None
     inner = variables[min(reading.callees)]
     with suppress(TypeError, ValueError):  # as above
@@ -147,14 +167,27 @@ def _closure_of(function: FunctionType) -> dict[str, _Function]:
     return variables
 
 
-def _signature_behind(function: _Function, *, is_open: bool) -> inspect.Signature:
-    if (wrapper := _wrapper_of(function)) is None:
-        return signature_of(function)
-    inner = _signature_behind(wrapper.inner, is_open=is_open)
-    parameters = _open_parameters(wrapper, inner) if is_open else list(inner.parameters.values())
-    if inspect.ismethod(_object_behind(function)) and parameters and parameters[0].kind not in _VARIADIC:
-        del parameters[0]  # self
-    return inner.replace(parameters=parameters)
+def _functions_in(holder: object, code: CodeType) -> dict[str, _Function]:
+    """Return the callable attributes of an object that its method uses, as that method writes them."""
+    variables = {}
+    for name in code.co_names:
+        is_slot = inspect.ismemberdescriptor(getattr(type(holder), name, None))
+        if callable(value := getattr(holder, name, None) if is_slot else _attributes_of(holder).get(name)):
+            variables[f"{code.co_varnames[0]}.{re.sub(r'^_[^_]\w*?(?=__)', '', name)}"] = value  # unmangled
+    return variables
+
+
+def _signature_of_partial(function: partial[object]) -> inspect.Signature:
+    def declaration() -> object: ...
+
+    try:
+        vars(declaration)["__signature__"] = open_signature(function.func)
+        signature = signature_of(partial(declaration, *function.args, **function.keywords))
+    except ValueError:  # some built-in functions have none
+        return signature_of(function.__call__)
+    return signature.replace(
+        parameters=[each for each in signature.parameters.values() if each.name not in function.keywords]
+    )
 
 
 def _open_parameters(wrapper: _Wrapper, signature: inspect.Signature) -> list[inspect.Parameter]:
@@ -246,4 +279,9 @@ def _read(code: CodeType, inner: frozenset[str], skipped: int) -> _Reading:
                     positions |= {at for at, each in enumerate(leading) if each not in named}
                     keywords |= {key for key, each in by_name.items() if each not in named}
                     calls[node] = ast.unparse(callee)
-    return _Reading(positions, keywords - read, read, {*calls.values()}, _returns_only(calls, nodes))
+    converts = any(
+        isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store) and each.id in named for each in nodes
+    )
+    return _Reading(
+        positions, keywords - read, read, {*calls.values()}, _returns_only(calls, nodes), converts
+    )

@@ -240,6 +240,13 @@ def _literal_or_none(value: object) -> str | None:
         return None
 
 
+def _key_literal(value: object) -> str:
+    text = _literal(value)
+    if "{" in text and any(isinstance(node, ast.Dict) for node in ast.walk(ast.parse(text))):
+        raise TypeError(type(value))  # a `frozendict` becomes a `dict`, which has no hash
+    return text
+
+
 def _literal(value: object) -> str:
     """Return an expression for a plain constant. Raises `TypeError` for any other value."""
     kind = type(value)
@@ -250,10 +257,10 @@ def _literal(value: object) -> str:
     if _class_name(value) in _CONSTANT_CLASSES:
         return f"__import__({kind.__module__!r}).{repr(value).removeprefix('datetime.')}"
     if (kind is dict or _class_name(value) == "builtins.frozendict") and isinstance(value, Mapping):
-        return "{" + "".join(f"{_literal(key)}: {_literal(item)}, " for key, item in value.items()) + "}"
+        return "{" + "".join(f"{_key_literal(key)}: {_literal(item)}, " for key, item in value.items()) + "}"
     if kind in (list, tuple) and isinstance(value, list | tuple):
         items = "".join(f"{_literal(item)}, " for item in value)
         return f"[{items}]" if kind is list else f"({items})"
     if kind in (set, frozenset) and isinstance(value, set | frozenset):
-        return f"{kind.__name__}([{', '.join(sorted(map(_literal, value)))}])"
+        return f"{kind.__name__}([{', '.join(sorted(map(_key_literal, value)))}])"
     raise TypeError(kind)

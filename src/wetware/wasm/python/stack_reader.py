@@ -53,9 +53,9 @@ _YIELDING, _AWAITING, _EXECUTING = b"\xfe", b"\xff", b"\x00"
 """Three states of a generator's frame."""
 _GENERATORS: Final = frozenset({b"coroutine", b"generator", b"async_generator"})
 _GENERATOR_WRAPPERS: Final = frozenset(
-    {b"coroutine_wrapper", b"async_generator_asend", b"async_generator_athrow"}
+    {b"coroutine_wrapper", b"async_generator_asend", b"async_generator_athrow", b"granted coroutine"}
 )
-"""The awaitables whose first field is a generator."""
+"""The awaitables whose first field is a generator. The last is `Call` of `guest/unstarted.py`."""
 _MAX_TYPE_NAME_BYTES: Final = 24
 _DECODERS: Final = {1: codecs.latin_1_decode, 2: codecs.utf_16_le_decode, 4: codecs.utf_32_le_decode}
 """By a string's bytes per character. `bytes.decode` would import a module, which a confined worker cannot."""
