@@ -32,6 +32,7 @@ from wetware.base.typed_values.stand_ins import EnumMember, Row
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import declared_for
 from wetware.base.values.plain_values import to_sendable
+from wetware.sandbox.result_values import TypedValue, plain_field
 from wetware.spawn.calls.received_values import as_declared, received, receiving
 
 
@@ -136,6 +137,17 @@ def test_receiver_without_the_libraries_gets_lists_and_times(monkeypatch):
     assert repr([*map(received, packed)]) == repr([wanted for _, wanted in pairs])
     with pytest.raises(TypedValueError, match="too costly"):
         received(Packed(b"", ["as", ["numpy", "array", "<f8", 1 << 30, 0], None]))
+    for dimensions in [(1 << 31) - 1] * 1500, ["x" * 256, 1_500_000]:
+        with pytest.raises(TypedValueError, match="invalid dimensions"):
+            received(Packed(b"", ["as", ["numpy", "array", "<f8", *dimensions], None]))
+
+
+def test_times_of_numpy_are_text_as_plain_data():
+    np = pytest.importorskip("numpy")
+    value = {"days": np.array(["2027-01-01"], "M8[D]"), "mean": np.float64(1.5), "pair": (1, 2)}
+    result = types.SimpleNamespace(value=TypedValue(sent(value)))
+    assert plain_field(result) == {"days": ["2027-01-01"], "mean": 1.5, "pair": [1, 2]}
+    assert received(sent([np.datetime64("NaT"), np.datetime64(1, "15m")])) == ["NaT", "1970-01-01T00:15"]
 
 
 @pytest.mark.slow

@@ -11,8 +11,11 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, cast
 
+from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
+from wetware.base.values.plain_values import to_sendable
 from wetware.errors import LocalError
 from wetware.spawn.calls.received_values import received
 
@@ -26,6 +29,8 @@ __all__ = ["LazyField", "TypedValue", "packed_field", "plain_field", "shown_fiel
 __all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "refused_value", "unread_field", "unread_files"]
 
 _MAX_NOTE_LENGTH: Final = 300
+_MAX_BYTES_WITH_TIMES: Final = 16 << 20
+"""Bounds the time for which building such a value holds up the node."""
 _FRAME_HEADERS: Final = (b'["pandas","frame"]', b'["pandas","series"]', b'["pandas","index"]')
 
 
@@ -128,8 +133,13 @@ def plain_field(result: object, name: str = "value") -> object:
     packed = packed_field(result, name)
     with suppress(LocalError):  # a forged shape can be too deep
         shape = b"" if packed.shape is None else plain_data.encode(packed.shape)
-        if not any(header in shape for header in _FRAME_HEADERS):
+        if any(header in shape for header in _FRAME_HEADERS):
+            return None
+        if b"M8[" not in shape and b"m8[" not in shape:
             return packed.plain
+        # The times of numpy travel as bytes.
+        unpacker = Unpacker(has_libraries=False, memory_limit=_MAX_BYTES_WITH_TIMES)
+        return to_sendable(finish(unpacker.unpacking(packed)))
     return None
 
 

@@ -14,6 +14,7 @@ import numpy as np
 
 from wetware.base.steps import BRIEF_VALUES
 from wetware.base.typed_values.packing import RAW_ARRAY_BYTES
+from wetware.base.typed_values.without_libraries import MAX_DIMENSIONS, checked_dimensions
 from wetware.base.values.plain_data import LARGE_VALUE_ADVICE
 from wetware.base.values.plain_values import MAX_ARRAY_ITEMS
 from wetware.errors import TypedValueError
@@ -28,7 +29,6 @@ __all__ = ["as_buffer", "dtype_named", "from_buffer", "from_items", "joining", "
 _DTYPES: Final = r"[<>|](b1|[iu][1248]|f[248]|c8|c16|[SU][0-9]{1,7}|O|[Mm]8\[([YMWDhms]|[mun]s)\])"
 _ITEM_TYPES: Final = {"b": bool, "i": int, "u": int, "f": float, "S": bytes, "U": str, "O": object}
 """By the kind of dtype. Times and complex numbers have no exact plain form, and travel as bytes."""
-_MAX_DIMENSIONS: Final = 32
 _LIST_BYTES: Final = 128
 _RAW_KINDS: Final = "biufcMm"
 _MIN_RAW_ITEMS: Final = 256
@@ -45,6 +45,8 @@ def split(value: np.ndarray | np.generic) -> tuple[Header, object] | None:
     """Return the header and the part of one of numpy's values, or None if it cannot keep its type."""
     is_array = type(value) is np.ndarray
     if not (is_array or isinstance(value, np.generic)) or value.dtype.kind in "VT":
+        return None
+    if value.dtype.kind in "Mm" and not re.fullmatch(_DTYPES, value.dtype.str):  # as for quarters of an hour
         return None
     is_raw = _count_as_raw(value)
     if value.size > MAX_ARRAY_ITEMS and not is_raw:
@@ -71,9 +73,7 @@ def _count_as_raw(value: np.ndarray | np.generic) -> bool:
 def joining(header: list[object], part: object, budget: Budget) -> Steps[object]:
     """Reverse `split`."""
     _, form, name, *rest = header
-    if len(rest) > _MAX_DIMENSIONS or not all(type(each) is int and 0 <= each < 1 << 31 for each in rest):
-        raise ValueError("an array has invalid dimensions")
-    dimensions = cast("list[int]", rest)
+    dimensions = checked_dimensions(rest)
     dtype = dtype_named(cast("str", name))
     if form != "array" and (dimensions or dtype.kind == "O"):
         raise ValueError("a scalar has items")
@@ -134,7 +134,7 @@ def as_buffer(value: np.ndarray | np.generic) -> tuple[list[object], memoryview]
 def over_buffer(header: list[object], content: memoryview) -> np.ndarray:
     """Reverse `as_buffer`, without a copy. Raises `ValueError`."""
     match header:
-        case [str(name), *dimensions] if len(dimensions) <= _MAX_DIMENSIONS and all(
+        case [str(name), *dimensions] if len(dimensions) <= MAX_DIMENSIONS and all(
             type(each) is int and 0 < each <= len(content) for each in dimensions
         ):
             dtype = dtype_named(name)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from wetware.base.steps import Steps
     from wetware.base.typed_values.budget import Budget
 
-__all__ = ["has_replacement", "replacing"]
+__all__ = ["MAX_DIMENSIONS", "checked_dimensions", "has_replacement", "replacing"]
 
 _FORMATS: Final = {"b1": "?", "f2": "e", "f4": "f", "f8": "d", "M8": "q", "m8": "q"}
 _FORMATS.update(i1="b", i2="h", i4="i", i8="q", u1="B", u2="H", u4="I", u8="Q")
@@ -25,6 +25,14 @@ _MICROSECONDS: Final = {"ms": 1000, "s": 10**6, "m": 60 * 10**6, "h": 3600 * 10*
 _NOT_A_TIME: Final = -(1 << 63)
 _OBJECT_BYTES: Final = 64
 _BATCH_ITEMS: Final = 256
+MAX_DIMENSIONS: Final = 32
+
+
+def checked_dimensions(sent: list[object]) -> list[int]:
+    """Return the dimensions in an array's header. Raises `ValueError`."""
+    if len(sent) > MAX_DIMENSIONS or not all(type(each) is int and 0 <= each < 1 << 31 for each in sent):
+        raise ValueError("an array has invalid dimensions")
+    return cast("list[int]", sent)
 
 
 def has_replacement(header: list[object]) -> bool:
@@ -42,7 +50,7 @@ def replacing(header: list[object], parts: list[object], budget: Budget) -> Step
     if header[0] == "pandas":  # its part is the standard library's value, or None
         return parts
     order, kind, unit = cast("re.Match[str]", re.fullmatch(_DTYPE, str(header[2]))).groups()
-    dimensions = cast("list[int]", header[3:])
+    dimensions = checked_dimensions(header[3:])
     built: list[object] = []
     for part in parts:
         yield 1
