@@ -28,6 +28,7 @@ pytest_plugins = [
     "leaks",
     "forking",
     "shared_nodes",
+    "default_isolation",
     "wetware.testing",
 ]
 

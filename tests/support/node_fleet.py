@@ -39,7 +39,7 @@ NOTE = re.compile(
 
 def environment(folder, **changes):
     """Return a clean environment with this source tree, the fleet's directories and the tests' cache."""
-    foreign = {name for name in os.environ if name.startswith(("WW_", "_WW")) and name != "WW_CACHE"}
+    foreign = {name for name in os.environ if name.startswith(("WW_", "_WW"))} - {"WW_CACHE", "WW_ISOLATION"}
     kept = {name: value for name, value in os.environ.items() if name not in foreign}
     return {
         **kept,

@@ -16,7 +16,7 @@ from wetware.base.uninterrupted import shield
 from wetware.blocking import run_on_background_node
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.process.reasons import Limit, is_deadline
-from wetware.spawn.options import IsolationMode, Kind, Options, with_defaults
+from wetware.spawn.options import IsolationMode
 
 with requires_extra("inspect"):
     from inspect_ai.util import (
@@ -52,7 +52,7 @@ class WetwareConfig(BaseModel, frozen=True, extra="forbid"):
     http: tuple[str, ...] = ()
     tcp: tuple[str, ...] = ()
     limits: dict[str, int | float | str] = {}
-    isolation: IsolationMode = with_defaults(Options(), Kind.AGENT).isolation
+    isolation: IsolationMode | None = None
     timeout: float = 600.0
 
     def __hash__(self) -> int:  # Inspect needs it, and `limits` has none

@@ -49,7 +49,6 @@ class _Default(str):
     __slots__ = ()
 
 
-_ISOLATION: Final = cast("IsolationMode", _Default("auto"))
 _CALL_IN: Final = cast("CallIn | None", _Default("caller"))
 
 
@@ -76,7 +75,7 @@ class SandboxConstructor:
         http: HttpGrant = None,
         tcp: TcpGrant = None,
         installable: Sequence[str] = (),
-        isolation: IsolationMode = _ISOLATION,
+        isolation: IsolationMode | None = None,
         isolation_label: str | None = None,
         executor: bool | Literal["cluster", "all"] = False,
         cap_store: bool | CapStore = False,
@@ -126,9 +125,10 @@ class SandboxConstructor:
             tcp: The hosts and ports to which the process may connect, or a `Tcp`, with the rules of `http`.
             installable: The packages that snippets and commands may add with `pip install`, with their
                 dependencies: requirements such as "jinja2>=3", or "*" for any. By default, none.
-            isolation: "process" for a confined operating-system process, "account" for one that the account's
-                runs use one after another, or "shared" for the node's own. "auto" is "process" if the node's
-                system supports that, and otherwise "shared" (`docs/guides/isolation.md`).
+            isolation: By default, it runs in a confined operating-system process, which only runs of the same
+                source with the same grants reuse. "process" or "auto" is a new one, "account" one that the
+                account's runs use one after another, and "shared" the node's own process
+                (`docs/guides/isolation.md`).
             isolation_label: Only runs with the same label can follow each other in one operating-system
                 process. It implies at least "account", so without `isolation`, the program can get a used
                 process.

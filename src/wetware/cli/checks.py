@@ -164,7 +164,7 @@ def _judge_engine(library: EngineLibrary, today: str) -> Outcome:
         )
     if today > END_OF_SUPPORT:
         problems.append(f"its series has had no security fixes since {END_OF_SUPPORT}")
-        remedies.append('upgrade wetware, and until then run untrusted code with isolation="process"')
+        remedies.append('upgrade wetware, and until then run no untrusted code with isolation="shared"')
     if problems:
         return "missing", f"{found}, but {', and '.join(problems)}", "; ".join(remedies)
     return "ok", f"{found}; its series gets security fixes until {END_OF_SUPPORT}", ""
@@ -174,15 +174,16 @@ def _check_isolation() -> Outcome:
     import asyncio
 
     from wetware import Node
+    from wetware.spawn.options import is_shared_by_default
     from wetware.wasm.isolation.confinement import missing_isolation_layers
 
     async def run() -> int:
         async with Node() as node:
             return await (await node.spawn(_EMPTY_PROGRAM, isolation="process")).wait()
 
-    if sys.platform != "linux":
-        return "missing", "process isolation needs Linux", ""
-    if code := asyncio.run(run()):
+    if is_shared_by_default():
+        return "missing", "programs without a mode are not confined", "unset WW_ISOLATION to confine them"
+    if code := asyncio.run(run()):  # if the system refuses workers, the error names the cause and the remedy
         return "wrong", f"an empty program exited with {code} in an isolated process", ""
     if missing := missing_isolation_layers():
         todo = f"use a kernel with {' and '.join(missing)} so that --isolated adds a second isolation layer"

@@ -202,6 +202,7 @@ async def _load_and_run(
     on_loaded: Callable[[], object],
 ) -> RunResult:
     from wetware import Node
+    from wetware.spawn.options import Options
     from wetware.wasm.compiling.turns import load_for_isolation
 
     outputs = _OutputStreams(raw=request.raw_output)
@@ -211,7 +212,7 @@ async def _load_and_run(
         started = time.perf_counter()
         with translate_load_errors(request.name, lambda: unrunnable_program_hint(request)):
             loading = node.load(request.program, on_slow=lambda: on_slow(lambda: node.compile_progress))
-            isolated = request.isolation.get("isolation", "shared") != "shared"
+            isolated = Options(**request.isolation).is_isolated
             try:
                 program = await (load_for_isolation(loading) if isolated else loading)
             except NotRunnableError as error:
@@ -320,7 +321,9 @@ def _default_limit_hint(request: RunRequest, reason: ExitReason) -> str:
 
 def _missing_input_hint(request: RunRequest) -> str:
     """Return a hint to use `--stdin` if the program may have read its empty input in place of ours."""
-    is_isolated = request.isolation.get("isolation", "shared") != "shared"  # a worker reports no such read
+    from wetware.spawn.options import Options
+
+    is_isolated = Options(**request.isolation).is_isolated  # a worker reports no such read
     if request.stdin or not (CLOSED_INPUT.was_read or is_isolated):
         return ""
     from wetware.cli.local_input import unused_input_hint

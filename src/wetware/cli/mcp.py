@@ -57,7 +57,6 @@ def mcp(
     """Serve Python and shell tools to an agent over the Model Context Protocol, on stdin and stdout.
 
     Snippets can access only what you grant here. --deadline, --cpu and --output apply to each snippet.
-    The default of --isolation is auto.
     """
     os.environ["WW_HINTS_FOR"] = "agent"
     network = [*options["http"], *options["connect"]]

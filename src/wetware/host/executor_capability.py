@@ -324,7 +324,7 @@ class ExecutorFacade(Executor_Server):
         finally:
             self._start_lock.release()
 
-    def must_isolate(self, *, asked: bool) -> bool:
+    def must_isolate(self, options: Options) -> bool:
         """Return whether code that runs for this holder needs a worker, given what the spawn has asked for.
 
         Raises `RemoteError` if this node cannot provide the isolation that the policy requires.
@@ -334,28 +334,29 @@ class ExecutorFacade(Executor_Server):
 
             check_kernel_provides(self.client_session.isolation)
             return True
+        if self.root is None:
+            return options.is_isolated
         # Otherwise a process could escape its isolation by spawning a child.
-        return asked or (self.root is not None and self.root.isolated)
+        return self.root.isolated or options.asks_for_worker
 
     def reuse_label(self, options: Options, *, has_grants: bool) -> str:
         """Return `SpawnPlan.worker_label` for an isolated spawn of this holder."""
-        label, asked = options.reuse_label, options.is_isolated
+        label = options.reuse_label
         root = self.root if self.root is not None and self.root.isolated else None
         least = "shared" if self.client_session is None else self.client_session.isolation
         if least not in ("shared", "account") or (root is not None and not root.reuse_label):
             return ""
-        # Without a label, a spawn has asked for "process", or has grants that nothing can compare.
-        if not label and (asked or has_grants or (root is None and least == "shared")):
+        # Without a label, only a parent or the policy allows reuse, and nothing can compare the grants.
+        is_imposed = not options.asks_for_worker if root is not None else options.isolation == "shared"
+        if not label and (has_grants or not is_imposed):
             return ""
         # With its parent's label, a child cannot choose to follow the runs of another label.
         return combined_label(label, None if self.root is None else self.root.reuse_label)
 
     async def prepare_spawn(self, program: Program, options: Options) -> WorkerCode | None:
         """Call `Loader.prepare_spawn` for this holder."""
-        asked = options.is_isolated
-        if options.isolation == "auto" and not self.must_isolate(asked=False):
-            asked = await self._guests.executor.workers.can_isolate()
-        isolated = self.must_isolate(asked=asked)
+        if isolated := self.must_isolate(options):
+            await self._guests.executor.workers.check_system(components=program.is_component)
         return await self._guests.loader.prepare_spawn(
             program, self._spawner, isolated=isolated, env=options.env
         )

@@ -239,9 +239,9 @@ async def _forwarded_request(
 ) -> SpawnRequest_Builder:
     """Build the request for the other node, without its limits. It has no field that is not set here."""
     asked, has_grants = decode_isolation(request, Options()), "session" in non_null_fields(request)
-    forwarded = SpawnRequest.new(isolated=view.must_isolate(asked=asked.is_isolated))
-    forwarded.may_share = asked.isolation == "auto" and not view.must_isolate(asked=False)
-    if forwarded.isolated and (reuse_label := view.reuse_label(asked, has_grants=has_grants)):
+    isolated = view.must_isolate(asked)
+    forwarded = SpawnRequest.new(isolated=isolated, shared=not isolated)
+    if isolated and (reuse_label := view.reuse_label(asked, has_grants=has_grants)):
         forwarded.reuse_label = reuse_label
     for name in _FORWARDED_FIELDS:
         if value := getattr(request, name):

@@ -94,7 +94,7 @@ async def program_with_packages(
     imports: Iterable[str] = (),
     *,
     node: Spawner | None = None,
-    isolation: IsolationMode = "shared",
+    isolation: IsolationMode | None = None,
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
 
@@ -207,7 +207,7 @@ async def compile_modules(
     node: Spawner,
     packages: Iterable[str | Path],
     imports: Iterable[str],
-    isolation: IsolationMode,
+    isolation: IsolationMode | None,
 ) -> None:
     """Compile the packages' modules on a `Node` or `RemoteNode`, which caches the code for later runs."""
     if isolation == "account":  # this run has no label, and no later run should get its worker

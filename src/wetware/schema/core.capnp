@@ -181,7 +181,8 @@ struct SpawnRequest {
   numbered @18 :Bool;
   # Pass the pid, the parent's pid and the CID before `args`, as `exec` does. `name` is then for display only.
   isolated @19 :Bool;
-  # Run it in its own confined operating-system process, as a second isolation layer.
+  # Run it in a confined operating-system process, as a second isolation layer. Without this and `shared`, a
+  # process's child is isolated if its parent is, and any other program gets the node's default.
 
   soon @20 :Bool;
   # Wait briefly for the process to end and return its result, so that a short run needs only one call.
@@ -204,8 +205,8 @@ struct SpawnRequest {
   # With `isolated`: the operating-system process may be one that the account has used, or will use, for the
   # same program with the same label. The sender must give different labels to different grants.
   mayShare @28 :Bool;
-  # With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
-  # policy or the caller's isolation forbids that.
+  # With `isolated`: the caller has chosen no mode, so the default applies. Nodes of 0.5.0, whose default is
+  # their own process, isolate the program if their system can.
   modulesOf @29 :State;
   # Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
   # to get those files.
@@ -215,6 +216,8 @@ struct SpawnRequest {
 
   logPipes @31 :Bool;
   # Retain the last bytes of a `pipe` for `Process.log`, even after they were read.
+  shared @32 :Bool;
+  # Without `isolated`: run it in the node's own process, unless a policy or the caller's isolation forbids that.
 
   struct Directory {
     path @0 :Text;

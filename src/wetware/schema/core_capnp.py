@@ -829,7 +829,9 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     source: _rt.Interface[process_capnp.BytecodeCache, process_capnp.BytecodeCache_Server] = _rt.at(9, doc="""Where to fetch the program `cid` if the node does not have it.""")
     dirs: _rt.StructList[SpawnRequest_Directory, SpawnRequest_Directory_Builder, SpawnRequest_Directory_Fields] = _rt.at(10, doc="""The only directories that the program can access.""")
     numbered: _rt.Bool = _rt.at(66, doc="""Pass the pid, the parent's pid and the CID before `args`, as `exec` does. `name` is then for display only.""")
-    isolated: _rt.Bool = _rt.at(67, doc="""Run it in its own confined operating-system process, as a second isolation layer.""")
+    isolated: _rt.Bool = _rt.at(67, doc="""Run it in a confined operating-system process, as a second isolation layer. Without this and `shared`, a
+    process's child is isolated if its parent is, and any other program gets the node's default.
+    """)
     soon: _rt.Bool = _rt.at(68, doc="""Wait briefly for the process to end and return its result, so that a short run needs only one call.""")
     state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Resume from this snapshot instead of starting a program.""")
     sandbox: _rt.Bool = _rt.at(69, doc="""Also return the `sandbox.capnp:Sandbox` of a Python program. It is null if the caller is a program.""")
@@ -846,8 +848,8 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     reuse_label: _rt.Text = _rt.at(14, doc="""With `isolated`: the operating-system process may be one that the account has used, or will use, for the
     same program with the same label. The sender must give different labels to different grants.
     """)
-    may_share: _rt.Bool = _rt.at(72, doc="""With `isolated`: a node whose system cannot isolate programs may run this one in its own process, unless a
-    policy or the caller's isolation forbids that.
+    may_share: _rt.Bool = _rt.at(72, doc="""With `isolated`: the caller has chosen no mode, so the default applies. Nodes of 0.5.0, whose default is
+    their own process, isolate the program if their system can.
     """)
     modules_of: _rt.Interface[State, State_Server] = _rt.at(15, doc="""Link the native modules that are installed in this snapshot's files into a Python `program`, which is about
     to get those files.
@@ -856,6 +858,7 @@ class SpawnRequest(_rt.StructReader, size=(2, 16), id=0xf69d33cffa6b4459):
     implies this.
     """)
     log_pipes: _rt.Bool = _rt.at(74, doc="""Retain the last bytes of a `pipe` for `Process.log`, even after they were read.""")
+    shared: _rt.Bool = _rt.at(75, doc="""Without `isolated`: run it in the node's own process, unless a policy or the caller's isolation forbids that.""")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -1334,7 +1337,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "retain_stdout": "bool", "retain_stderr": "bool", "node": "str",
         "lineage": "process_capnp.Lineage | process_capnp.Lineage_Fields", "reuse_label": "str",
         "may_share": "bool", "modules_of": "State | State_Server | None", "needs_main": "bool",
-        "log_pipes": "bool",
+        "log_pipes": "bool", "shared": "bool",
     }, total=False)
     Started_Fields = _rt.TypedDict("Started_Fields", {
         "pid": "int", "time": "int", "cid": "_rt.Bytes",

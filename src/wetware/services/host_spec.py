@@ -20,9 +20,10 @@ class HostSpec(TypedDict, total=False):
         http: The hosts to which the process may send HTTP requests (`docs/guides/http.md`), or an `Http`.
             They are sent from this machine; with `capabilities=node.network`, a remote node sends them.
         tcp: The hosts and ports to which the process may connect, or a `Tcp`, with the rules of `http`.
-        isolation: "process" for a confined operating-system process, "account" for one that the account's
-            runs use one after another, or "shared" for the node's own. "auto" is "process" if the node's
-            system supports that, and otherwise "shared" (`docs/guides/isolation.md`).
+        isolation: By default, it runs in a confined operating-system process, which only runs of the same
+            source with the same grants reuse. "process" or "auto" is a new one, "account" one that the
+            account's runs use one after another, and "shared" the node's own process
+            (`docs/guides/isolation.md`).
         isolation_label: Only runs with the same label can follow each other in one operating-system process.
             It implies at least "account", so without `isolation`, the program can get a used process.
         usage: Accumulates the resources that the process and its descendants use.
@@ -30,6 +31,6 @@ class HostSpec(TypedDict, total=False):
 
     http: HttpGrant
     tcp: TcpGrant
-    isolation: IsolationMode
+    isolation: IsolationMode | None
     isolation_label: str | None
     usage: Usage | None

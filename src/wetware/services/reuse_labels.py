@@ -1,13 +1,15 @@
-"""Labels that decide which runs with `isolation="account"` may follow each other in one worker.
+"""Labels that decide which runs may follow each other in one worker.
 
 A node cannot tell whether two capabilities from a client have the same authority. So the spawner puts its
 grants into the label. Invariants:
 
 1. Two runs get the same label only if the caller's labels are equal, and so are their grants.
 2. A run whose grants cannot be compared gets `isolation="process"`.
-3. A label only narrows reuse. The node adds the account, the program and the parent's label.
+3. Without a mode and a label, only runs and the requests of a web application get a label, which also stands
+   for their source. Any other process can receive code and capabilities later, and so gets a new worker.
+4. A label only narrows reuse. The node adds the account, the program and the parent's label.
 
-Tests: `tests/node/test_reused_workers.py`.
+Tests: `tests/node/test_reused_workers.py` and `tests/node/test_default_mode.py`.
 """
 
 from __future__ import annotations
@@ -23,6 +25,8 @@ from wetware.spawn.options import Options, Role, changed
 
 __all__ = ["combined_label", "label_with_grants"]
 
+_MAX_COMPARED_FILE_BYTES: Final = 1 << 20
+"""Comparing more would take longer than a new worker, and block the event loop."""
 _tokens: Final[dict[int, tuple[weakref.ref[object], bytes]]] = {}
 """A random name for each granted object, by its `id`, which a later object could get too."""
 
@@ -38,23 +42,37 @@ def combined_label(*parts: object) -> str:
     return hashlib.blake2b(ascii(parts).encode(), digest_size=16).hexdigest()
 
 
-def label_with_grants(options: Options, *, by_name: bool = False) -> Options:
-    """If `options` ask for a reused worker, replace their label by one that includes the grants.
+def label_with_grants(options: Options, *, source: object = None, by_name: bool = False) -> Options:
+    """If `options` allow a reused worker, replace their label by one that includes the grants.
 
-    Objects are compared by identity. With `by_name`, the grants are plain data, as in stored work.
+    `source` is the source or the program of a run. Objects are compared by identity. With `by_name`, the
+    grants are plain data, as in stored work.
     """
     mode, label = options.isolation, options.isolation_label
-    if mode == "process" or not (label or mode == "account") or type(label) is _CompleteLabel:
+    is_default = mode is None and not label
+    may_reuse = source is not None or options.serve if is_default else label or mode == "account"
+    if not may_reuse or mode in ("process", "auto") or type(label) is _CompleteLabel:
         return options
-    if mode == "auto":  # it never reuses a worker, and a label forbids the node's own process
-        return changed(options, isolation="process")
     grants = [(name, options.given[name]) for name in options.having(Role.GRANT)]
     try:
         described = grants if by_name else [(name, _described(name, value)) for name, value in grants]
-    except TypeError:  # an object without weak references
-        return changed(options, isolation="process")
-    label = _CompleteLabel(combined_label(label or "", described))
-    return changed(options, isolation="account", isolation_label=label)
+        code = _described_source(source, options.files or {}) if is_default else label or ""
+    except TypeError, BufferError:  # an object without weak references, or files that are not compared
+        return options if is_default else changed(options, isolation="process")
+    label = _CompleteLabel(combined_label(code, described))
+    return changed(options, isolation=None if is_default else "account", isolation_label=label)
+
+
+def _described_source(source: object, files: Mapping[str, bytes | str]) -> object:
+    """Return plain data that is equal only for the same source and files. Raises `TypeError`.
+
+    A run can import its files. A program needs no description, because the node adds its CID.
+    """
+    if sum(map(len, files.values())) > _MAX_COMPARED_FILE_BYTES:
+        raise TypeError
+    contents = [source if isinstance(source, str) else "", *files.values()]
+    encoded = (each.encode(errors="surrogatepass") if isinstance(each, str) else each for each in contents)
+    return list(files), [hashlib.blake2b(each).hexdigest() for each in encoded]
 
 
 def _described(option: str, value: object) -> object:

@@ -129,7 +129,6 @@ class Option(NamedTuple):
         doc: its description in the API reference and in `help`.
         typed_as: the type that callers see, if the field has another. Names from higher layers are dotted.
         forms: what differs for some kinds.
-        unless: another option, whose value replaces the default of a form.
         refusals: the errors for the kinds that do not accept it, if "unexpected argument" would not help.
         stored: see `Stored`.
         flag: see `Flag`.
@@ -142,7 +141,6 @@ class Option(NamedTuple):
     doc: str
     typed_as: str | None = None
     forms: Mapping[Kind, Form] = {}
-    unless: str = ""
     refusals: Mapping[Kind, str] = {}
     stored: Stored = Stored()
     flag: Flag | None = None

@@ -15,6 +15,7 @@ Tests: `tests/spawn/test_options.py` and `tests/work/test_stored_arguments.py`.
 
 from __future__ import annotations
 
+import os
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
@@ -51,7 +52,8 @@ if TYPE_CHECKING:
     Dirs = Sequence[Directory] | Mapping[str, Directory | Path | Volume | str] | None
 
 __all__ = ["OPTIONS", "CallIn", "IsolationMode", "Kind", "Options", "Role", "accepted_by", "as_process"]
-__all__ += ["capability_of", "changed", "check_values", "parse", "with_defaults", "with_role"]
+__all__ += ["capability_of", "changed", "check_values", "is_shared_by_default", "parse", "with_defaults"]
+__all__ += ["with_role"]
 
 IsolationMode = Literal["auto", "shared", "account", "process"]
 CallIn = Literal["caller", "thread", "node"]
@@ -281,22 +283,17 @@ class Options(Values):
         doc="The packages that snippets and commands may add with `pip install`, with their dependencies: "
         'requirements such as "jinja2>=3", or "*" for any. By default, none.',
     )
-    isolation: IsolationMode = option(
-        "shared",
+    isolation: IsolationMode | None = option(
+        None,
         role=Role.SETTING,
         kinds=Kind.ON_HOST | Kind.STORED,
         check=checks.one_of(
-            "'auto', 'shared', 'account' or 'process'", "auto", "shared", "account", "process"
+            "'auto', 'shared', 'account' or 'process'", None, "auto", "shared", "account", "process"
         ),
-        doc='"process" for a confined operating-system process, "account" for one that the account\'s runs '
-        'use one after another, or "shared" for the node\'s own. "auto" is "process" if the node\'s system '
-        'supports that, and otherwise "shared" (`docs/guides/isolation.md`).',
-        forms={
-            Kind.SANDBOX | Kind.AGENT: Form(default="auto"),  # a model may write hostile code
-            Kind.TEMPLATE: Form(default="process"),
-        },
-        unless="isolation_label",
-        stored=_AS_GIVEN,
+        doc="By default, it runs in a confined operating-system process, which only runs of the same source "
+        'with the same grants reuse. "process" or "auto" is a new one, "account" one that the account\'s '
+        'runs use one after another, and "shared" the node\'s own process (`docs/guides/isolation.md`).',
+        forms={Kind.TEMPLATE: Form(default="process")},
         flag=Flag("--isolation --isolated", is_exclusive=True),
     )
     isolation_label: str | None = option(
@@ -684,17 +681,29 @@ class Options(Values):
 
     @property
     def is_isolated(self) -> bool:
-        """Whether the program asks for a separate operating-system process."""
-        return self.isolation != "shared"
+        """Whether a node in this operating-system process gives the program a worker. Raises `LocalError`."""
+        return not is_shared_by_default() if self.isolation is None else self.isolation != "shared"
+
+    @property
+    def asks_for_worker(self) -> bool:
+        """Whether the program has a mode that needs a worker, whatever the node's default is."""
+        return self.isolation not in (None, "shared")
 
     @property
     def reuse_label(self) -> str:
-        """The label under which the program asks for a reused worker, or "" if it does not."""
-        return (self.isolation_label or "") if self.isolation == "account" else ""
+        """The label under which the program may get a reused worker, or "" if it may not."""
+        return (self.isolation_label or "") if self.isolation in (None, "account") else ""
 
     def having(self, role: Role, unless: Role = Role.SETTING) -> list[str]:
         """Return the names of the options that have a role, and a value that is not empty."""
         return [name for name in with_role(role, unless) if self.given.get(name)]
+
+
+def is_shared_by_default() -> bool:
+    """Return whether the nodes in this process run programs without a mode as "shared"."""
+    if (mode := os.environ.get("WW_ISOLATION", "")) not in ("", "shared"):
+        raise LocalError(f"invalid WW_ISOLATION {mode!r:.60}: use 'shared', or unset it to confine programs")
+    return bool(mode)
 
 
 @cache
@@ -751,11 +760,7 @@ def parse(kind: Kind, given: Mapping[str, object], function: str, others: Collec
 def with_defaults(options: Options, kind: Kind) -> Options:
     """Add the defaults in which a kind differs from the others."""
     given = options.given
-    added = {
-        name: row.default
-        for name, row in _defaults_of(kind).items()
-        if given.get(name) is None and not given.get(row.unless)
-    }
+    added = {name: row.default for name, row in _defaults_of(kind).items() if given.get(name) is None}
     return changed(options, **added)  # type: ignore[arg-type]  # each has the type of its field
 
 

@@ -120,7 +120,7 @@ def new_spawn_request(
         stderr=_output_mode_to_wire(stderr or output, inherits=inherits),
         retain_stdout=stdout != "null",
         retain_stderr=stderr != "null",
-        isolated=options.is_isolated,
+        isolated=options.isolation != "shared",
     )
     # Empty fields stay null, which reads the same and takes no time to write or read.
     if not inherits and "inherit" in (stdout, stderr):
@@ -134,8 +134,10 @@ def new_spawn_request(
         request.retain_stderr = stderr not in ("null", "pipe")
     if options.name:
         request.name = options.name
-    if options.isolation == "auto":
+    if options.isolation is None:  # the node knows its default
         request.may_share = True
+    elif options.isolation == "shared":
+        request.shared = True
     if label := options.reuse_label:
         request.reuse_label = label
     if options.args:
@@ -250,10 +252,10 @@ def decode_isolation(request: SpawnRequest, options: Options) -> Options:
     if label := request.reuse_label if "reuse_label" in non_null_fields(request) else "":
         if len(label) > MAX_REUSE_LABEL_LENGTH:
             raise LocalError(f"the label has {len(label)} characters: use at most {MAX_REUSE_LABEL_LENGTH}")
-        return changed(options, isolation="account", isolation_label=label)
+        return changed(options, isolation=None if request.may_share else "account", isolation_label=label)
     if request.isolated:
-        return changed(options, isolation="auto" if request.may_share else "process")
-    return options
+        return options if request.may_share else changed(options, isolation="process")
+    return changed(options, isolation="shared") if request.shared else options
 
 
 def session_options(session: Session) -> Options:

@@ -29,9 +29,10 @@ class CommonWorkSpec(TypedDict, total=False):
         dirs: Directories by their paths in the program: the name of a volume, or the CID of a blob. A volume
             is writable, unless its name is followed by `:ro`.
         network: Whether to pass on the HTTP and TCP access that the node grants to this account.
-        isolation: "process" for a confined operating-system process, "account" for one that the account's
-            runs use one after another, or "shared" for the node's own. "auto" is "process" if the node's
-            system supports that, and otherwise "shared" (`docs/guides/isolation.md`).
+        isolation: By default, it runs in a confined operating-system process, which only runs of the same
+            source with the same grants reuse. "process" or "auto" is a new one, "account" one that the
+            account's runs use one after another, and "shared" the node's own process
+            (`docs/guides/isolation.md`).
         isolation_label: Only runs with the same label can follow each other in one operating-system process.
             It implies at least "account", so without `isolation`, the program can get a used process.
         secret_headers: Request headers that the program never sees, as `{HOST: {HEADER: SECRET}}`.
@@ -44,7 +45,7 @@ class CommonWorkSpec(TypedDict, total=False):
     env: Mapping[str, str] | None
     dirs: Mapping[str, str | BlobCid]
     network: bool
-    isolation: IsolationMode
+    isolation: IsolationMode | None
     isolation_label: str | None
     secret_headers: Mapping[str, Mapping[str, str]] | None
     call_timeout: float | str | None
@@ -117,9 +118,10 @@ class ActorClassSpec(TypedDict, total=False):
         capabilities: What methods can reach with `granted`, such as a worker's name, or another class.
         env: The complete environment, apart from the `WW_` variables that describe a job or a replica.
         network: Whether to pass on the HTTP and TCP access that the node grants to this account.
-        isolation: "process" for a confined operating-system process, "account" for one that the account's
-            runs use one after another, or "shared" for the node's own. "auto" is "process" if the node's
-            system supports that, and otherwise "shared" (`docs/guides/isolation.md`).
+        isolation: By default, it runs in a confined operating-system process, which only runs of the same
+            source with the same grants reuse. "process" or "auto" is a new one, "account" one that the
+            account's runs use one after another, and "shared" the node's own process
+            (`docs/guides/isolation.md`).
         isolation_label: Only runs with the same label can follow each other in one operating-system process.
             It implies at least "account", so without `isolation`, the program can get a used process.
         secrets: Further environment variables, each with the name of the secret that provides its value.
@@ -134,7 +136,7 @@ class ActorClassSpec(TypedDict, total=False):
     capabilities: Mapping[str, object] | None
     env: Mapping[str, str] | None
     network: bool
-    isolation: IsolationMode
+    isolation: IsolationMode | None
     isolation_label: str | None
     secrets: Mapping[str, str] | None
     secret_headers: Mapping[str, Mapping[str, str]] | None

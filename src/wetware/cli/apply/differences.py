@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.limit_table import LIMITS, STORED_ZERO
 from wetware.base.units import format_duration, format_size
 from wetware.kv.client import Store
-from wetware.spawn.options import OPTIONS, Options
+from wetware.spawn.options import OPTIONS
 from wetware.work.core.functions import REGISTERED_FUNCTION_PREFIX, FunctionDefinition
 from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, QueueConfig, Record, ignoring_damage
 from wetware.work.core.replicas import SERVICE_KEY, VERSION_PREFIX, Service, Version
@@ -102,7 +102,7 @@ def _settings(record: Record) -> dict[str, object]:
     if isinstance(record, Service):
         return {"replicas": record.copies}
     fields = {name: value for name, value in asdict(record).items() if name not in _DERIVED_FIELDS}
-    fields |= {"isolation": Options.isolation} | fields.pop("spec", {})
+    fields |= fields.pop("spec", {})
     fields |= fields.pop("serve", None) or {}
     fields |= fields.pop("health", {})
     fields["turn_timeout"] = fields.pop("actor", {}).get("turn_timeout")  # the rest follows from the program

@@ -215,6 +215,19 @@ async def _check_result_expiry(health: ClusterHealth) -> Outcome:
     return "ok", found, "ww job use --keep, or ww job rm"
 
 
+async def _check_service_isolation(health: ClusterHealth) -> Outcome:
+    page = await health.list_work_page(kind="shared")
+    if not page["rows"]:
+        return "ok", 'no service is stored with the mode "shared"', ""
+    names = [f"{row['name']}{row['owner'] and ' of '}{row['owner']}" for row in page["rows"]]
+    if more := page["total"] - len(names):
+        names.append(f"{more} more")
+    found = (
+        f'services with the mode "shared", which earlier releases stored by default: {", ".join(names)}'
+    )
+    return "missing", found, "to confine one, run ww service update or ww apply without that mode"
+
+
 async def _check_tenant_packages(health: ClusterHealth) -> Outcome:
     if names := await health.tenants_without_package_list():
         listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
@@ -241,6 +254,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
     "kept sandboxes": _check_sandbox_saves,
     "durable actors": _check_actor_messages,
     "job results": _check_result_expiry,
+    "service isolation": _check_service_isolation,
     "tenant packages": _check_tenant_packages,
     "tenant isolation": _check_tenant_isolation,
 }

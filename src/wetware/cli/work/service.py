@@ -255,7 +255,6 @@ async def build_service_spec(client: ClusterClient, file: str, given: dict[str, 
         "args": list(given.pop("arguments")),
         **await pop_work_options(client, given, Kind.SERVICE),
     }
-    spec.setdefault("isolation", "shared")  # or a deployed service would count as changed
     if granted := given.pop("granted"):
         spec["executor"] = granted == "executor" or granted
     if given.pop("cap_store"):

@@ -1,8 +1,8 @@
-"""Process isolation (`isolation="process"`): each guest runs in its own OS process, called a worker.
+"""Process isolation (every mode but "shared"): each guest runs in its own OS process, called a worker.
 
 `fork_server.py` forks a worker for the pool in `workers.py`. The worker drops its privileges
 (`confinement.py`), and runs the same fiber as a node would (`worker.py`). `guest.py` represents it inside the
-node, and controls it with signals. `trial.py` decides `isolation="auto"`. The system calls that a worker may
+node, and controls it with signals. The system calls that a worker may
 make are listed in `wasm/system/system_calls.py`, and the files in `wasm/system/file_rules.py`.
 `fork_server_start.py` starts the fork server.
 
@@ -11,7 +11,7 @@ preloaded modules (`start_images.py`), which the node has copied from a confined
 An often used interpreter with native modules has its own fork server (`dedicated_workers.py`). An interpreter
 with the modules that pip has installed arrives before the confinement, or later as bytes (`late_code.py`).
 
-With `isolation="account"`, a worker resets its memory after a run, and waits in `idle_workers.py` for a run
+After a run with a label, a worker resets its memory, and waits in `idle_workers.py` for a run
 with the same key.
 
 The node serves a worker over sockets (`messages.py`): its streams (`stream_server.py`), its network

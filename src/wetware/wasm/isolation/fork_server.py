@@ -30,7 +30,13 @@ from typing import TYPE_CHECKING
 
 from wetware.base.system.linux import die_with_parent, pidfd_open
 from wetware.errors import LocalError
-from wetware.wasm.isolation.records import FORK_FOR_COMPONENTS, PRELOAD, STILL_RUNNING, WORKER_STATUS_RECORD
+from wetware.wasm.isolation.records import (
+    FORK_FOR_COMPONENTS,
+    NO_SECCOMP,
+    PRELOAD,
+    STILL_RUNNING,
+    WORKER_STATUS_RECORD,
+)
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Engines
@@ -44,7 +50,10 @@ def main() -> None:
     from wetware.wasm.isolation import worker  # noqa: F401 - for the workers
     from wetware.wasm.isolation.messages import MAX_DESCRIPTORS
     from wetware.wasm.isolation.recipes import Engines
+    from wetware.wasm.system.system_calls import can_apply_seccomp
 
+    if not can_apply_seccomp():  # the node does not ask, because a service's filter may kill the caller
+        os._exit(NO_SECCOMP)
     node = socket.socket(fileno=int(sys.argv[1]))
     node.setblocking(True)  # it is not, if the embedding program has set a default timeout
     engines = Engines(interpreted=sys.argv[2:] == ["interpreted"])

@@ -1,4 +1,4 @@
-"""The workers that wait for an account's next run (`isolation="account"`).
+"""The workers that wait for an account's next run with the same label (`services/reuse_labels.py`).
 
 Invariants:
 

@@ -224,7 +224,6 @@ class Task(NamedTuple):
         reusable: Whether further tasks may follow, with the same program and the same kernel limits.
         scans_pages: Whether the worker finds a memory's dirty pages with `PAGEMAP_SCAN`.
         alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
-        is_trial: Whether there is no guest (`trial.py`).
         loads_late: Whether the worker may make memory executable (`late_code.py`).
         serves_stacks: Whether the socket for `stack_requests.py` is attached.
     """
@@ -244,7 +243,6 @@ class Task(NamedTuple):
     reusable: bool = False
     scans_pages: bool = False
     alarm_seconds: float = 0.0
-    is_trial: bool = False
     loads_late: bool = False
     serves_stacks: bool = False
 

@@ -43,7 +43,6 @@ from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descrip
 from wetware.wasm.isolation.relayed_calls import RelayedCalls
 from wetware.wasm.isolation.stack_requests import StackServer
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
-from wetware.wasm.isolation.trial import run_trial
 from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.runtime.wasi_setup import OpenDirectory, WasiSetup
@@ -531,8 +530,6 @@ def run(engines: Engines, connection: socket.socket) -> None:
 def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) -> socket.socket | None:
     """Run one guest to completion, and report its exit. Return the socket for the next, if any may follow."""
     task, files = receive_task(connection)
-    if task.is_trial:
-        run_trial(task, connection)
     following = socket_from_descriptor(files.pop()) if task.reusable else None
     stack_socket = socket_from_descriptor(files.pop()) if task.serves_stacks else None
     link = Link(connection)

@@ -46,7 +46,7 @@ class Worker:
 
     __slots__ = (
         *("_clock", "_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
-        *("_measured_at", "code", "number", "pid", "runs", "stacks"),
+        *("_measured_at", "_seen_cpu_ns", "code", "number", "pid", "runs", "stacks"),
     )
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
@@ -55,7 +55,7 @@ class Worker:
         self.connection = connection
         connection.settimeout(None)  # under a default timeout, even `MSG_DONTWAIT` would wait
         self.following: socket.socket | None = None
-        self.runs = self.held_bytes = self.charged_cpu_ns = 0
+        self.runs = self.held_bytes = self.charged_cpu_ns = self._seen_cpu_ns = 0
         self._measured_at = 0.0
         self.code: WorkerCode | None = None
         self.stacks: StackClient | None = None
@@ -74,6 +74,11 @@ class Worker:
             return not self.connection.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
         except OSError as error:
             return not isinstance(error, BlockingIOError)
+
+    def has_run(self) -> bool:
+        """Return whether the worker has used CPU time since the last call. Otherwise it has not grown."""
+        before, self._seen_cpu_ns = self._seen_cpu_ns, self.cpu_ns()
+        return before != self._seen_cpu_ns
 
     def cpu_ns(self) -> int:
         """Return the worker's CPU time in nanoseconds, or 0 if it is gone."""

@@ -7,23 +7,26 @@ Invariants:
 2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready, or `standby` if that is more.
 3. The fork server starts with the first spawn. If it dies, so do its workers and their guests, and the next
    spawn starts a new server.
-4. The memory and CPU time of guests are sampled every `SAMPLE_INTERVAL_SECONDS`.
+4. Every `SAMPLE_INTERVAL_SECONDS`, the memory and CPU time of the guests are sampled whose workers have run.
+   Only the kernel's clock says so, because a compromised worker could claim to be idle.
+5. If the system refuses seccomp, pidfds or signals, no guest starts. There is no fallback.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
+import errno
 import os
 import pickle
 import platform
+import signal
 import socket
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.system.linux import memfd_create, pidfd_open
+from wetware.base.system.linux import memfd_create, pidfd_open, pidfd_send_signal
 from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
@@ -34,11 +37,11 @@ from wetware.wasm.isolation.open_file_limit import make_room_for_descriptors
 from wetware.wasm.isolation.records import (
     FORK,
     FORK_FOR_COMPONENTS,
+    NO_SECCOMP,
     PRELOAD,
     STILL_RUNNING,
     WORKER_STATUS_RECORD,
 )
-from wetware.wasm.isolation.trial import Trial, is_refusal, is_refused_start
 from wetware.wasm.isolation.worker_handle import Worker
 
 if TYPE_CHECKING:
@@ -56,6 +59,20 @@ _FEW_GUESTS: Final = 16
 SAMPLE_INTERVAL_SECONDS: Final = 0.1
 SHUTDOWN_TIMEOUT_SECONDS: Final = 5.0
 """How long the fork server may take to kill its workers and exit."""
+_REFUSALS: Final = (errno.EPERM, errno.EACCES, errno.ENOSYS, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOENT)
+"""The errors of a system that lacks or forbids a call. Any other, such as a shortage, may pass."""
+_REFUSAL_BY_STATUS: Final = {
+    NO_SECCOMP: "it lacks or forbids seccomp",
+    -signal.SIGSYS: "its filter of system calls has killed the fork server, which needs seccomp and Landlock",
+    os.EX_UNAVAILABLE: "the fork server cannot import wetware",
+}
+
+
+def _refusal_message(cause: str) -> str:
+    return (
+        f"this system cannot confine programs, because {cause}: see `ww doctor`, or run trusted code without "
+        "confinement: set WW_ISOLATION=shared for the node, and ask for no other mode"
+    )
 
 
 class Workers:
@@ -77,7 +94,7 @@ class Workers:
         standby: int = 0,
     ) -> None:
         if platform.system() != "Linux":
-            raise LocalError("process isolation requires Linux; spawn without isolation")
+            raise LocalError(_refusal_message("it is not Linux"))
         self._on_end = on_end
         self._memory = memory
         self._interpreted = interpreted
@@ -94,34 +111,22 @@ class Workers:
         self._waiting: deque[IsolatedGuest] = deque()
         self._running: dict[int, IsolatedGuest] = {}
         self._sample_timer: asyncio.TimerHandle | None = None
-        self._trial: Trial | None = None
-        self._can_isolate: bool | None = None
+        self._has_answered = asyncio.Event()  # the first request for a worker has an outcome
+        self._refusal = ""
 
     # --- methods for the executor ---
-    async def can_isolate(self) -> bool:
-        """Decide `isolation="auto"`. Return False, with one warning, only if the system refuses workers."""
-        if self._can_isolate is not None:
-            return self._can_isolate
-        if any(guest.is_ready for guest in self._running.values()):
-            return True
-        if self._trial is None or self._trial.ended.is_set():
-            self._trial, self._components = Trial(), True
-            self._assign_workers()
-        trial = self._trial
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(START_TIMEOUT_SECONDS):
-                await trial.ended.wait()
-        trial.end()
-        if trial.has_passed:
-            self._can_isolate = True
-        elif trial.refusal and self._can_isolate is None:
-            self._can_isolate = False
-            logging.getLogger(__name__).warning(
-                "only WebAssembly confines programs here, because this system cannot isolate them (%s): see "
-                '`ww doctor`; isolation="shared" accepts that, and isolation="process" refuses to run',
-                trial.refusal,
-            )
-        return not trial.refusal
+    async def check_system(self, *, components: bool) -> None:
+        """Wait for the first worker. Raises `LocalError` if the system refuses workers.
+
+        After any other failure, the guest's own request for a worker reports the cause.
+        """
+        self.prefork(components=components)
+        if not self._has_answered.is_set():
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(START_TIMEOUT_SECONDS):
+                    await self._has_answered.wait()
+        if self._refusal:
+            raise LocalError(self._refusal)
 
     def make_room(self, *, may_reuse: bool) -> None:
         """Ensure that the node has the descriptors for another guest. Raises `LimitError`."""
@@ -196,8 +201,9 @@ class Workers:
 
     def _assign_workers(self) -> None:
         """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
-        if (trial := self._trial) and self._idle and not (trial.worker or trial.ended.is_set()):
-            trial.run_in_worker(self._idle.popleft())
+        if self._refusal:
+            self._fail_waiting_guests(self._refusal)
+            return
         while self._waiting and self._idle:
             if self._idle[0].has_died():
                 self._idle.popleft().close()
@@ -238,14 +244,18 @@ class Workers:
             if isinstance(error, BlockingIOError) and self._requested_count:
                 return  # the socket is full of requests, and each new worker leads here again
             if self._server is None:  # otherwise its exit status tells more
-                self._end_trial(f"no worker could be started: {error}" if is_refusal(error) else "")
+                is_refused = error.errno in _REFUSALS
+                self._on_answer(f"it refuses pidfds or a new process ({error.strerror})" * is_refused)
             self._fail_waiting_guests(f"no process could be started for it: {error.strerror or error}")
         else:
             self._requested_count += count
 
-    def _end_trial(self, refusal: str = "") -> None:
-        if self._trial is not None:
-            self._trial.end("" if self.has_forked else refusal)
+    def _on_answer(self, refusal: str = "") -> None:
+        """Record the outcome of a request for a worker. Only one before the first worker can be a refusal."""
+        self._has_answered.set()
+        if refusal and not self.has_forked:
+            self._refusal = _refusal_message(refusal)
+            self._fail_waiting_guests(self._refusal)
 
     def _fail_waiting_guests(self, why: str) -> None:
         while self._waiting:
@@ -257,8 +267,6 @@ class Workers:
             guest = self._running.get(number)
             if guest is not None:
                 guest.on_worker_exited(status)
-            elif self._trial and self._trial.worker and self._trial.worker.number == number:
-                self._trial.on_worker_exited(self._trial.worker, status)
             else:
                 for worker in [worker for worker in self._idle if worker.number == number]:
                     self._idle.remove(worker)
@@ -266,19 +274,31 @@ class Workers:
                 self.used.on_worker_exited(number)
             return
         self._requested_count -= 1
-        if len(files) < 2:  # the fork has failed, or the node has no room for the descriptors
-            for descriptor in files:
+        # With fewer descriptors, the fork has failed, or the node has no room for them.
+        if len(files) < 2 or not (self.has_forked or self._can_signal(files[1])):
+            for descriptor in files:  # a worker exits at the end of its socket
                 os.close(descriptor)
             self._on_worker_refused()
             return
+        self._on_answer()
         self.has_forked = True
         self._idle.append(Worker(number, pid, socket.socket(fileno=files[0]), files[1]))
         self._assign_workers()
 
+    def _can_signal(self, pidfd: int) -> bool:
+        """Try a signal on a live worker. AppArmor can deny that, and nothing could then stop a guest."""
+        try:
+            pidfd_send_signal(pidfd, signal.SIGCONT)
+        except OSError as error:
+            if error.errno in _REFUSALS:
+                self._on_answer(f"it refuses signals to the node's own processes ({error.strerror})")
+            return False
+        return True
+
     def _on_worker_refused(self) -> None:
         """End the guest that is left without a worker. Asking again at once would be a busy loop."""
         self._waiting = deque(guest for guest in self._waiting if guest.ending is None)
-        self._end_trial()
+        self._on_answer()
         self._memory.on_shortage()  # ends the idle workers, which hold processes and descriptors too
         while len(self._waiting) > self._requested_count + len(self._idle):
             self._waiting.pop().end(
@@ -290,7 +310,7 @@ class Workers:
 
     def _on_fork_server_lost(self) -> None:
         status = (self._server and self._server._helper.process.returncode) or 0  # noqa: SLF001 - of this module
-        self._end_trial(f"the fork server exited with status {status}" if is_refused_start(status) else "")
+        self._on_answer(_REFUSAL_BY_STATUS.get(status, ""))
         self._server = None
         self.used.retire_all()
         failed, self._requested_count = self._requested_count, 0
@@ -320,7 +340,7 @@ class Workers:
 
     def _sample_usage(self) -> None:
         self._sample_timer = None
-        for guest in list(self._running.values()):
+        for guest in [guest for guest in self._running.values() if guest.worker and guest.worker.has_run()]:
             over = self._charge_cpu(guest) or self._memory.charge_memory_growth(guest)
             if over is not None:
                 guest.end(over)
@@ -332,7 +352,7 @@ class Workers:
 
     async def close(self) -> None:
         """Stop the idle workers and the fork server. Every guest must already have ended."""
-        self._end_trial()
+        self._on_answer()
         self.used.retire_all()
         if self._sample_timer is not None:
             self._sample_timer.cancel()

@@ -169,6 +169,7 @@ class WorkGroup:
         self.service_changed = 0.0
         self.placement: dict[int, list[str]] = {}  # the `where` of each version
         self.class_versions = set[int]()  # the versions that are classes of durable actors
+        self.shared_versions = set[int]()  # those that are stored with `isolation="shared"`
         self.replicas: dict[int, Replica] = {}
         self.stopping: dict[tuple[int, int], str] = {}  # the reasons, by slot and fencing token
         self.unhealthy: dict[tuple[int, int], str] = {}  # the problems, likewise
@@ -359,6 +360,9 @@ class WorkIndex:
             where = None if version is None else [str(each) for each in version.where]
             is_class = version is not None and version.actor
             (group.class_versions.add if is_class else group.class_versions.discard)(place.key_as_int)
+            spec = {} if version is None else version.spec
+            is_shared = spec.get("isolation") == "shared" and not spec.get("isolation_label")
+            (group.shared_versions.add if is_shared else group.shared_versions.discard)(place.key_as_int)
             _set_or_remove(group.placement, place.key_as_int, where)
         elif place.kind == WAITING_REASON_PREFIX:
             _set_or_remove(group.reasons, place.key, None if value is None else WaitingReason.read(value))

@@ -34,7 +34,8 @@ class Query(NamedTuple):
 
     Attributes:
         kind: "queues", "jobs", "services", "functions", "schedules", "runs", "problems", "classes" of
-            durable actors, or "unexpiring" for the queues with results that never expire.
+            durable actors, "unexpiring" for the queues with results that never expire, or "shared" for the
+            services with that isolation mode.
         account: list only this account's work; None lists the work of all accounts.
         name: the name of the queue, when listing jobs or runs.
         state: only jobs or functions in this state, or problems of this kind.
@@ -163,6 +164,11 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             services = [group for group in groups if group.service and search in group.name.casefold()]
             services = [group for group in services if query.kind == "services" or group.is_actor_class]
             return page(services, lambda group: _service_row(index, group, now))
+        case "shared":
+            shared = [
+                each for each in groups if each.service and each.service.version in each.shared_versions
+            ]
+            return page(shared, lambda group: {"account": group.account, "name": group.name})
         case "schedules":
             keys = [(group, key) for group in groups for key in sorted(group.schedules)]
             return page([each for each in keys if search in each[1].casefold()], _schedule_row)

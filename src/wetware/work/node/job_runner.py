@@ -547,6 +547,7 @@ async def _run(
         job_account=place.account,
         claim=claim,
         attempt=attempt.actors,
+        source=use.source,
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
     env = {**(options.env or {}), JOB_INFO_VARIABLE: json.dumps(info)}
