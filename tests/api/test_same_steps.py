@@ -233,6 +233,6 @@ def test_signatures_name_and_document_every_option():
     assert signature == inspect.signature(wetware.AsyncSandbox)
     assert signature.parameters.keys() == {*SandboxOptions.__annotations__, "options"}
     assert all(f"{name}: " in wetware.Sandbox.__doc__ for name in signature.parameters)
-    assert signature.parameters["isolation"].default == "auto"
+    assert signature.parameters["isolation"].default is None
     with pytest.raises(wetware.LocalError, match="cannot take isolation"):
         wetware.AsyncSandbox(template="", isolation="auto")

@@ -581,6 +581,7 @@ async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, 
     for line in ("isolated = false", "isolation = 'shared'"):
         assert 'isolation: "process" -> "shared"' in str(await apply(start + line, dry_run=True))
     await apply(start + "isolation = 'shared'")
+    assert 'isolation: "shared" -> ' in str(await apply(start))  # without a mode, it is confined
     assert await apply(start) == {"part": ["unchanged"]}
     with pytest.raises(CommandError, match="limits sets cpu, which another key"):
         await apply(start + "cpu = 1\nlimits = { cpu = 2 }")

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from tenant_cluster import tenant_cluster
+from tenant_cluster import SLEEPER, tenant_cluster
 
 from wetware import RemoteNode
 from wetware.admin.fleet import Fleet
@@ -62,6 +62,21 @@ async def test_tenant_without_a_list_of_packages_is_reported(tmp_path):
         health = ClusterHealth(Fleet((await cluster.login("root")).client, [], 60.0))
         state, found, _ = await CLUSTER_CHECKS["tenant packages"](health)
     assert (state, found) == ("missing", "nodes fetch any package of their index for ada")
+
+
+@pytest.mark.slow
+async def test_service_that_is_stored_as_shared_is_named_until_its_next_update(tmp_path):
+    async with tenant_cluster(tmp_path, root='grant = "all"') as cluster:
+        client = (await cluster.login("root")).client
+        health = ClusterHealth(Fleet(client, [], 60.0))
+        await (await client.service("new")).run(SLEEPER)
+        await (old := await client.service("old")).run(SLEEPER, isolation="shared")
+        await old.ready()
+        state, found, _ = await CLUSTER_CHECKS["service isolation"](health)
+        assert (state, found.rpartition(": ")[2]) == ("missing", "old")
+        await old.update(SLEEPER)
+        await old.ready()
+        assert (await CLUSTER_CHECKS["service isolation"](health))[0] == "ok"
 
 
 async def test_node_and_doctor_warn_of_tenants_in_shared_mode(tmp_path, caplog):

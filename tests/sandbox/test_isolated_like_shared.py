@@ -25,8 +25,11 @@ SPIN = b'(module (func (export "_start") (loop (br 0))))'
 @pytest.mark.usefixtures("fresh_node")
 async def test_clock_starts_when_the_worker_is_ready(node):
     workers = node._parts[2].workers
-    workers.prefork(components=False)
+    await workers.check_system(components=False)
+    await until(lambda: not workers._requested_count)
     os.kill(server := workers._server._helper.process.pid, signal.SIGSTOP)
+    while workers._idle:
+        workers._idle.pop().close()
     process = await node.spawn(SPIN, isolation="process", limits={"deadline": 0.01})
     await asyncio.sleep(0.05)
     ending = process.fiber.ending

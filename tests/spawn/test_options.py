@@ -117,9 +117,9 @@ def test_options_are_frozen_and_remember_what_was_given():
 @pytest.mark.parametrize(
     ("kind", "given", "mode"),
     [
-        (Kind.RUN, {}, "shared"),
-        (Kind.SANDBOX, {}, "auto"),
-        (Kind.AGENT, {"isolation_label": ""}, "auto"),
+        (Kind.RUN, {}, None),
+        (Kind.SANDBOX, {}, None),
+        (Kind.AGENT, {"isolation_label": ""}, None),
         (Kind.SANDBOX, {"isolation": "shared"}, "shared"),
         (Kind.SANDBOX, {"isolation_label": "ada"}, "account"),
     ],

@@ -33,10 +33,11 @@ def isolation_fixture(other_mode):
 
 
 def _set_default(patch, mode):
+    from wetware.agents import async_session
+    from wetware.api import async_sandbox
     from wetware.sandbox import run
     from wetware.sandbox.interpreter import Interpreter
-    from wetware.spawn import options
-    from wetware.spawn.options import Options
+    from wetware.spawn.options import Options, parse
 
     def in_mode(given):
         return Options(**{"isolation": mode, **given.given})
@@ -47,11 +48,10 @@ def _set_default(patch, mode):
     def create_in_mode(self, node, idle, given, *more, original=Interpreter.__init__, **named):
         original(self, node, idle, in_mode(given), *more, **named)
 
-    def shared_sessions(kind, original=options._defaults_of):  # the other mode of agents' sessions
-        rows = original(kind)
-        is_session = kind in options.Kind.SANDBOX | options.Kind.AGENT
-        return {**rows, "isolation": rows["isolation"]._replace(default="shared")} if is_session else rows
+    def parse_shared(kind, given, function):  # the other mode of agents' sessions
+        return parse(kind, {"isolation": "shared", **given}, function)
 
     patch.setattr(run, "_run", run_in_mode)
     patch.setattr(Interpreter, "__init__", create_in_mode)
-    patch.setattr(options, "_defaults_of", shared_sessions)
+    for module in (async_sandbox, async_session) if mode == "shared" else ():
+        patch.setattr(module, "parse", parse_shared)

@@ -134,7 +134,7 @@ class LocalCluster:
         self.environment = {
             name: value
             for name, value in os.environ.items()
-            if name[:3] != "WW_" or name in {"WW_CACHE", LIBRARY_VARIABLE}
+            if name[:3] != "WW_" or name in {"WW_CACHE", "WW_ISOLATION", LIBRARY_VARIABLE}
         }
         self.environment |= {"WW_RUNTIME": str(self._folder / "run"), "WW_DATA": str(self._folder / "user")}
 

@@ -105,6 +105,8 @@ class Deployment:
                 is_omitted = declared.words.keys().isdisjoint(("isolation", "isolated"))
                 stays_isolated = await isolation_of(self._access, call.part) if is_omitted else {}
                 call.arguments.update(stays_isolated)
+                if not is_omitted:
+                    call.arguments.setdefault("isolation", "shared")  # for `isolated = false`
                 if label := declared.words.get("isolation_label"):
                     call.arguments["isolation_label"] = label[0]
                 await self._plan_call(call)

@@ -1,8 +1,10 @@
-"""`isolation="auto"` falls back only if the system refuses workers, and missing layers cause a warning."""
+"""If the system refuses workers, no program starts, and the error names the cause and the remedy."""
 
 import asyncio
+import contextlib
 import errno
 import os
+import platform
 import signal
 import socket
 import subprocess
@@ -12,15 +14,17 @@ import pytest
 from node_guests import EMPTY, SLEEPING
 
 from wetware import Node
+from wetware.cli.checks import run_check
+from wetware.errors import LocalError
 from wetware.wasm.isolation import workers
 from wetware.wasm.system import helper_process
-from wetware.wasm.system.file_rules import landlock_version
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("real_processes")]
-LANDLOCK_CREATE, LANDLOCK_RESTRICT, PIDFD_OPEN = 444, 446, 434
+pytestmark = [pytest.mark.slow, pytest.mark.default_isolation, pytest.mark.usefixtures("real_processes")]
+PIDFD_SEND_SIGNAL, PIDFD_OPEN = 424, 434
+SECCOMP = {"x86_64": 317, "aarch64": 277}[platform.machine()]
 FAIL, KILL = 0x50000, 0x80000000
 FILTERED = """
-import asyncio, ctypes, struct, sys, wetware
+import asyncio, ctypes, os, struct, sys, wetware
 from wetware.wasm.system.system_calls import _ALLOW, _LOAD_NUMBER, _RETURN, _assemble, _if_any
 
 def answer(call, action):
@@ -32,12 +36,17 @@ def answer(call, action):
 async def main():
     async with wetware.Node() as node:
         program = await node.load(b'(module (func (export "_start")))')
-        await node._parts[3].prepare_spawn(program, None, isolated=True)
+        for isolated in (True, False):  # the compiler needs seccomp too
+            await node._parts[3].prepare_spawn(program, None, isolated=isolated)
         answer(*map(int, sys.argv[1:]))
-        for mode in ("auto", "auto", "process"):
-            process = await node.spawn(program, isolation=mode, dirs={"/d": wetware.Dir(".")})
-            kind = (await process.monitor()).kind
-            print(kind if process.isolated else f"shared-{kind}", end=" ")
+        for switch, mode in ("", None), ("", "auto"), ("shared", "process"), ("shared", None), ("", "shared"):
+            os.environ["WW_ISOLATION"] = switch
+            try:
+                process = await node.spawn(program, isolation=mode)
+            except wetware.errors.LocalError as error:
+                print(error)
+            else:
+                print((await process.monitor()).kind, process.isolated)
 
 asyncio.run(main())
 """
@@ -49,13 +58,12 @@ async def main():
         resource.setrlimit(resource.RLIMIT_NOFILE, (64, 160))
         try:
             for _ in range(100):
-                await (await node.spawn({program!r}, isolation="auto")).wait_for_worker()
+                await (await node.spawn({program!r})).wait_for_worker()
         except wetware.errors.LimitError as error:
             print(len(node.ps()), error)
 
 asyncio.run(main())
 """
-FALLS_BACK = "shared-exited shared-exited trapped "
 
 
 def run_python(source, *arguments, cwd):
@@ -65,56 +73,73 @@ def run_python(source, *arguments, cwd):
     return done
 
 
+@pytest.mark.guarantee("process-isolation")
 @pytest.mark.parametrize(
-    ("call", "action", "outcomes", "warning"),
+    ("call", "action", "cause"),
     [
-        (LANDLOCK_CREATE, FAIL | errno.ENOSYS, "exited " * 3, "lacks Landlock"),
-        (LANDLOCK_CREATE, FAIL | errno.EPERM, FALLS_BACK, "could not be confined"),
-        (LANDLOCK_CREATE, KILL, FALLS_BACK, "the fork server exited"),
-        (LANDLOCK_RESTRICT, KILL, FALLS_BACK, "has killed a worker"),
-        (PIDFD_OPEN, FAIL | errno.ENOSYS, FALLS_BACK, "no worker could be started"),
-        (LANDLOCK_CREATE, FAIL | errno.ENOMEM, "trapped " * 3, ""),
-        (PIDFD_OPEN, FAIL | errno.EMFILE, "trapped " * 3, ""),
+        (SECCOMP, FAIL | errno.EPERM, "lacks or forbids seccomp"),
+        (SECCOMP, KILL, "has killed the fork server"),
+        (PIDFD_OPEN, FAIL | errno.ENOSYS, "refuses pidfds"),
+        (PIDFD_SEND_SIGNAL, FAIL | errno.EACCES, "refuses signals"),
     ],
 )
-def test_only_auto_falls_back_and_only_if_the_system_refuses(call, action, outcomes, warning, tmp_path):
-    if call == LANDLOCK_RESTRICT and not landlock_version():
-        pytest.skip("needs Landlock")
+def test_refusal_fails_the_start_unless_the_program_is_shared(call, action, cause, tmp_path):
     done = run_python(FILTERED, call, action, cwd=tmp_path)
-    assert done.stdout == outcomes
-    assert [warning in line for line in done.stderr.splitlines()] == [True] * bool(warning)
+    lines = done.stdout.splitlines()
+    assert [cause in line and "WW_ISOLATION=shared" in line for line in lines[:3]] == [True] * 3
+    assert (lines[3:], done.stderr) == (["exited False"] * 2, "")
+
+
+def test_shortage_is_no_refusal(tmp_path):
+    done = run_python(FILTERED, PIDFD_OPEN, FAIL | errno.EMFILE, cwd=tmp_path)
+    assert done.stdout.splitlines() == ["trapped True"] * 3 + ["exited False"] * 2
 
 
 @pytest.mark.guarantee("process-isolation")
 @pytest.mark.parametrize("number", [signal.SIGSTOP, signal.SIGKILL], ids=["slow", "killed"])
-async def test_disturbed_trial_does_not_fall_back(number, monkeypatch, caplog):
+async def test_disturbed_fork_server_is_no_refusal(number, monkeypatch):
     async with Node(runners=1) as node:
         pool = node._parts[2].workers
         pool.prefork(components=False)
         os.kill(server := pool._server._helper.process.pid, number)
         if number == signal.SIGSTOP:
             monkeypatch.setattr(workers, "START_TIMEOUT_SECONDS", 0)
-        assert await pool.can_isolate()
+        await pool.check_system(components=False)
         monkeypatch.undo()
         if number == signal.SIGSTOP:
             os.kill(server, signal.SIGCONT)
-        for process in await asyncio.gather(*(node.spawn(EMPTY, isolation="auto") for _ in range(3))):
+        for process in await asyncio.gather(*(node.spawn(EMPTY) for _ in range(3))):
             assert (process.isolated, await process.wait()) == (True, 0)
-    assert not caplog.text
 
 
-@pytest.mark.parametrize(("error", "isolates"), [("MemoryError", True), ("ModuleNotFoundError", False)])
-async def test_fork_server_that_lacks_memory_causes_no_fallback(error, isolates, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("error", "is_refused"), [("MemoryError", False), ("ModuleNotFoundError", True)])
+async def test_fork_server_that_lacks_memory_is_no_refusal(error, is_refused, tmp_path, monkeypatch):
     (tmp_path / "wetware.py").write_text(f"raise {error}")
     monkeypatch.setattr(helper_process, "_installation", lambda: ([str(tmp_path)], {}))
     async with Node(runners=1) as node:
-        assert await node._parts[2].workers.can_isolate() == isolates
+        with pytest.raises(LocalError, match="cannot import") if is_refused else contextlib.nullcontext():
+            await node._parts[2].workers.check_system(components=False)
+
+
+def test_doctor_names_the_cause_and_the_switch(monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.ENOSYS, "Function not implemented")
+
+    monkeypatch.setattr(workers, "pidfd_open", refuse)
+    refused = run_check("isolation")
+    assert (refused.state, "pidfds" in refused.found, "WW_ISOLATION=shared" in refused.found) == (
+        "wrong",
+        1,
+        1,
+    )
+    monkeypatch.setenv("WW_ISOLATION", "shared")
+    assert ((accepted := run_check("isolation")).state, "WW_ISOLATION" in accepted.todo) == ("missing", True)
 
 
 async def test_burst_of_spawns_waits_if_the_fork_server_is_behind():
     async with Node(runners=1) as node:
         pool = node._parts[2].workers
-        pool.prefork(components=False)
+        await pool.check_system(components=False)
         pool._server._socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)  # a few requests fill it
         os.kill(server := pool._server._helper.process.pid, signal.SIGSTOP)
         processes = []
