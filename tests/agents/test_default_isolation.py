@@ -23,14 +23,14 @@ REMEDY = 'isolation="shared"'
 
 
 @pytest.mark.parametrize(
-    ("given", "expected"),
+    ("given", "of_session", "of_step"),
     [
-        ({}, [True, False]),
-        ({"isolation": "shared"}, [False, False]),
-        ({"isolation_label": "a"}, [True, True]),
+        ({}, [True, False], [True, True]),  # only the same source could follow that step
+        ({"isolation": "shared"}, [False, False], [False, False]),
+        ({"isolation_label": "a"}, [True, True], [True, True]),
     ],
 )
-async def test_sessions_and_single_steps_are_isolated_by_default(given, expected):
+async def test_sessions_and_single_steps_are_isolated_by_default(given, of_session, of_step):
     async def mode():
         (process,) = [node.find(row.pid) for row in node.ps()]
         return [process.isolated, bool(process.reuse_label)]
@@ -39,7 +39,8 @@ async def test_sessions_and_single_steps_are_isolated_by_default(given, expected
     async with Node() as node:
         single = await run_single_step(node, "await mode()", spec, stdin="", files={})
         async with AsyncSession(node, **spec) as session:
-            assert (await session.run("await mode()")).result.value == single.result.value == expected
+            assert (await session.run("await mode()")).result.value == of_session
+        assert single.result.value == of_step
 
 
 async def is_remedy_named(step):

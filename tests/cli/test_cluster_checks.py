@@ -147,7 +147,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
             "wetware.cli.connection_options.cluster_connection", lambda **_: contextlib.nullcontext(client)
         )
         outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
-    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 11
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 12
     assert "'view'" in outcomes["node versions"][1]
 
 
