@@ -27,6 +27,7 @@ CALLS = 200
 SNIPPET, CALL = "a snippet in a session", "one call of a host function"
 FIRST, FURTHER = "a new program, until its first result", "a further session, until its first result"
 OPERATIONS_PER_ROUND = {FIRST: 3, FURTHER: 5, SNIPPET: 200, CALL: 4}
+os.environ["WW_ISOLATION"] = ""  # a `Sandbox` has its real default
 FIRST_SANDBOX = "import wetware; box = wetware.Sandbox(); print(box.run('6 * 7').value, flush=True)"
 FIRST_MONTY = """
 import pydantic_monty
@@ -80,7 +81,7 @@ async def shared_cases(stack):
     node = await stack.enter_async_context(wetware.Node())
     if not TINY:  # or the workers' code would be compiled during the measurement
         await node.prepare(isolation="process")
-    python = await stack.enter_async_context(node.interpreter(capabilities=granted))
+    python = await stack.enter_async_context(node.interpreter(capabilities=granted, isolation="shared"))
 
     def checked(source):
         async def operation():

@@ -99,7 +99,7 @@ def isolation(found):
 
 def modes(found):
     rows = by_name(found)
-    variants = {name: f'`"{name}"`' for name in ("account", "process", "shared")}
+    variants = {"default": "default"} | {name: f'`"{name}"`' for name in ("account", "process", "shared")}
     peers = {"python -I": "`python -I`"} | {name: name for name in ("bubblewrap", "fork server", "Monty")}
     yield header("CPU time", *variants.values(), "others")
     for work, label in MODES.items():
@@ -310,10 +310,11 @@ def busy(found):
     section = complete_section(found)
     cpus = section["settings"]["processors"][-1]
     speed_ups = []
+    places = [table["title"].removeprefix("Busy workload on ") for table in section["tables"]]
     for table in section["tables"]:
         rows = [dict(zip(table["columns"], row, strict=True)) for row in table["rows"]]
         speed_ups.append({row[""]: row[f"speed-up on {cpus}"] for row in rows})  # the last has most processes
-    yield header(f"{rows[-1]['processes']} processes on {cpus} CPUs", "one node", "three nodes")
+    yield header(f"{rows[-1]['processes']} processes on {cpus} CPUs", *places)
     for language in speed_ups[0]:
         yield line(language, *(f"{format_cell(each[language])} ×" for each in speed_ups))
 

@@ -27,7 +27,7 @@ from report import Report, median, options  # first, because it selects the pack
 import wetware
 from sizes import sized
 
-MODES = ("shared", "account", "process")
+MODES = ("default", "shared", "account", "process")
 PLAIN, JAILED, FORKED, MONTY = PEERS = ("python -I", "bubblewrap", "fork server", "Monty")
 CONCURRENCY = 4
 ROUND_SECONDS = sized(0.6, 0)
@@ -64,7 +64,9 @@ WORKS = {
 }
 
 
-async def serve_with_node(isolation):
+async def serve_with_node(mode):
+    os.environ["WW_ISOLATION"], isolation = "", None if mode == "default" else mode
+
     async def run(work, remaining):
         for _ in remaining:
             result = await node.run(

@@ -4,7 +4,7 @@ Invariants:
 
 1. All cells of a row do the same work. The speed-up is the time on one CPU divided by the time on
    several, in the same round.
-2. The CPU limit applies to the whole node, including its event loop, as if the machine had no more.
+2. The CPU limit applies to the whole node, with its workers, as if the machine had no more.
 3. Programs are compiled and run once before any measurement.
 """
 
@@ -14,15 +14,17 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from itertools import product
 from pathlib import Path
 from typing import Any, Final
 
 from wetware.bench.languages import Program, build
 from wetware.bench.measuring import available_cpus, median, pinned_to_cpus, ratio, run_interleaved_async
-from wetware.bench.nodes import started_nodes
+from wetware.bench.nodes import MODES, started_nodes
 from wetware.bench.results import Cell, Chart, Section, Table
 from wetware.errors import LocalError, WetwareError
 from wetware.node import Node
+from wetware.spawn.options import IsolationMode
 
 __all__ = ["busy_workload", "core_counts"]
 
@@ -40,7 +42,7 @@ def core_counts(available: int) -> list[int]:
 
 
 async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
-    """Measure a CPU-bound workload on a single node and on a cluster of three nodes."""
+    """Measure a CPU-bound workload on a single node and on a cluster of three nodes, in each mode."""
     cores = core_counts(len(available_cpus()))
     processes = [1, 2, 8] if quick else [1, 2, 4, 8, 32]
     rounds, part = (2, 2) if quick else (3, 1)
@@ -62,9 +64,11 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
     totals: dict[str, list[tuple[float, float]]] = {}
     programs = await asyncio.to_thread(build, list(_TOTAL_ITERATIONS), folder)
     section.left_out += [what for program in programs if program.guest is None for what in program.missing]
-    for where, started in (("one node", _one_node), ("three nodes", _three_node_cluster)):
+    places = {"one node": _one_node, "three nodes": _three_node_cluster}
+    for mode, (place, started) in product(MODES, places.items()):
         rows: list[list[Cell]] = []
-        async with started() as (prepare, pids):
+        where = f"{place}, {mode}"
+        async with started("shared" if mode == "shared" else "process") as (prepare, pids):
             for program in programs:
                 if program.guest is None:
                     continue
@@ -131,7 +135,7 @@ Prepare = Callable[[Program], Any]
 
 
 @asynccontextmanager
-async def _one_node() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
+async def _one_node(isolation: IsolationMode) -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
     async with Node() as node:
 
         async def prepare(program: Program) -> Spawn:
@@ -139,7 +143,7 @@ async def _one_node() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
             loaded = await node.load(program.guest)
 
             async def spawn(_number: int, arguments: Sequence[str]) -> Any:
-                return await node.spawn(loaded, args=arguments, stdout="null")
+                return await node.spawn(loaded, args=arguments, stdout="null", isolation=isolation)
 
             await (await spawn(0, ["counting", "1"])).wait()
             return spawn
@@ -148,7 +152,7 @@ async def _one_node() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
 
 
 @asynccontextmanager
-async def _three_node_cluster() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
+async def _three_node_cluster(isolation: IsolationMode) -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
     async with started_nodes([()] * _CLUSTER_SIZE) as fleet:
         nodes = fleet.nodes
 
@@ -156,13 +160,15 @@ async def _three_node_cluster() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
             assert program.guest is not None
             cid = None
             for node in nodes:
-                first = await node.remote.spawn(program.guest, args=["counting", "1"])
+                first = await node.remote.spawn(program.guest, args=["counting", "1"], isolation=isolation)
                 await first.wait()
                 cid = first.cid
 
             async def spawn(number: int, arguments: Sequence[str]) -> Any:
                 assert cid is not None
-                return await nodes[number % _CLUSTER_SIZE].remote.spawn(cid, args=arguments)
+                return await nodes[number % _CLUSTER_SIZE].remote.spawn(
+                    cid, args=arguments, isolation=isolation
+                )
 
             return spawn
 

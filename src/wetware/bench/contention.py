@@ -21,11 +21,12 @@ import time
 from asyncio.subprocess import PIPE
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any, Final
 
 from wetware.bench.measuring import median, percentile
-from wetware.bench.nodes import Fleet, started_nodes, stop_process
+from wetware.bench.nodes import MODES, Fleet, started_nodes, stop_process
 from wetware.bench.results import Cell, Section, Table
 from wetware.bench.thread_states import STATES, Threads
 from wetware.errors import LocalError
@@ -77,6 +78,16 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
     if found is None:
         section.left_out.append("the crawler: it was not found in the package or the source tree")
         return section
+    for mode in MODES:
+        say(f"crawling {pages} pages, {mode}")
+        seconds, tables = await _observe_crawl(found, pages, is_shared=mode == "shared")
+        section.settings[f"seconds, {mode}"] = round(seconds, 1)
+        section.tables += [replace(table, title=f"{table.title}: {mode}") for table in tables]
+    return section
+
+
+async def _observe_crawl(found: Path, pages: int, *, is_shared: bool) -> tuple[float, list[Table]]:
+    """Return the duration of one crawl in seconds, and the tables of its observations."""
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         if found.parent == _PACKAGE_DIRECTORY:  # the crawler builds its workers in its own directory
@@ -87,16 +98,14 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         for number in range(_NODE_COUNT):
             (folder / f"results-{number}").mkdir()
             options.append(("--http", grant, "--volume", f"results={folder / f'results-{number}'}"))
-        fleet = await stack.enter_async_context(started_nodes(options, notes))
-        say(f"crawling {pages} pages")
+        fleet = await stack.enter_async_context(started_nodes(options, notes, is_shared=is_shared))
         seconds, threads, before = await _run_crawler_benchmark(found, fleet, notes)
         await asyncio.sleep(1.2)  # each node writes its observations once a second
         observed = [
             _observations_since(*both) for both in zip(before, _read_observations(notes), strict=True)
         ]
     names = {int(thread): name for one in observed for thread, name in one["threads"].items()}
-    section.settings["seconds"] = round(seconds, 1)
-    section.tables += [_thread_state_table(threads, names, seconds), _code_location_table(observed, names)]
+    tables = [_thread_state_table(threads, names, seconds), _code_location_table(observed, names)]
     late = [delay * 1000 for one in observed for delay in one["late"]]
     if late:
         rows: list[list[str | float]] = [
@@ -104,9 +113,8 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
             ["99th percentile", percentile(late, 0.99)],
             ["maximum", max(late)],
         ]
-        section.tables.append(Table("Event loop lag", ["", "ms"], rows))
-    section.tables.append(_longest_iterations_table(observed))
-    return section
+        tables.append(Table("Event loop lag", ["", "ms"], rows))
+    return seconds, [*tables, _longest_iterations_table(observed)]
 
 
 @contextlib.asynccontextmanager

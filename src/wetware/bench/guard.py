@@ -128,7 +128,7 @@ async def _run(*words: str, wrapper: tuple[str, ...] | list[str] = ()) -> bytes:
     """
     process = await asyncio.create_subprocess_exec(
         *(*wrapper, sys.executable, "-m", "wetware.bench.guard_counts", *words),
-        env={**os.environ, "PYTHONHASHSEED": "0"},
+        env={**os.environ, "PYTHONHASHSEED": "0", "WW_ISOLATION": "shared"},  # it counts in one process
         stdout=PIPE,
         stderr=PIPE,
     )

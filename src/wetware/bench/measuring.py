@@ -85,7 +85,7 @@ def available_cpus() -> list[int]:
 
 @contextlib.contextmanager
 def pinned_to_cpus(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
-    """Restrict all threads of this process, and of the processes in `pids`, to `count` CPUs."""
+    """Restrict all threads of this process, of those in `pids`, and of their workers, to `count` CPUs."""
     usual = set(available_cpus())
     try:
         _set_affinity([os.getpid(), *pids], set(sorted(usual)[:count]))
@@ -96,9 +96,11 @@ def pinned_to_cpus(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
 
 def _set_affinity(pids: Sequence[int], chosen: set[int]) -> None:
     for pid in pids:
-        for thread in Path(f"/proc/{pid}/task").iterdir():
-            with contextlib.suppress(ProcessLookupError):  # it has already exited
-                os.sched_setaffinity(int(thread.name), chosen)
+        with contextlib.suppress(FileNotFoundError):  # a worker has exited
+            for thread in Path(f"/proc/{pid}/task").iterdir():
+                with contextlib.suppress(ProcessLookupError):  # it has already exited
+                    os.sched_setaffinity(int(thread.name), chosen)
+            _set_affinity(children(pid), chosen)
 
 
 def children(pid: int) -> list[int]:

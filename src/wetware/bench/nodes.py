@@ -29,8 +29,10 @@ from wetware.cluster_client import connect
 from wetware.errors import LocalError
 from wetware.wasm.system.engine_library import LIBRARY_VARIABLE
 
-__all__ = ["Fleet", "StartedNode", "started_nodes", "stop_process"]
+__all__ = ["MODES", "Fleet", "StartedNode", "started_nodes", "stop_process"]
 
+MODES: Final = ("confined", "shared")
+"""The isolation of the programs: the default, which gives them workers, or the node's own process."""
 _OBSERVED_NODE_SCRIPT: Final = """
 import sys
 from pathlib import Path
@@ -61,7 +63,7 @@ class Fleet:
 
 @contextlib.asynccontextmanager
 async def started_nodes(
-    options: Sequence[Sequence[str]], observed: Sequence[Path] = ()
+    options: Sequence[Sequence[str]], observed: Sequence[Path] = (), *, is_shared: bool = False
 ) -> AsyncIterator[Fleet]:
     """Start nodes and wait until they see each other.
 
@@ -69,11 +71,13 @@ async def started_nodes(
         options: the options of `ww start` for each node.
         observed: for each node, the file to which `observed_node.py` writes its observations. By default, the
             nodes are not observed.
+        is_shared: whether the nodes run programs without a mode in their own processes.
     """
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("WW_", "_WW"))}
         kept |= {name: os.environ[name] for name in ("WW_CACHE", LIBRARY_VARIABLE) if name in os.environ}
+        kept["WW_ISOLATION"] = "shared" if is_shared else ""
         runtime = folder / "run"
         environment = {**kept, "WW_RUNTIME": str(runtime), "WW_DATA": str(folder / "data")}
         pids = {}
