@@ -6,6 +6,7 @@ It does not need the command-line parser, so the fast path in `plain_run.py` can
 from __future__ import annotations
 
 import asyncio
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,8 @@ from wetware.cli import embedded
 from wetware.cli.logs import show_warnings
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.waiting import WaitIndicator
+from wetware.spawn.options import Options
+from wetware.wasm.isolation.fork_server_start import starting_ahead
 
 if TYPE_CHECKING:
     from wetware.cli.embedded import RunRequest, RunResult
@@ -28,7 +31,8 @@ def run_to_completion(request: RunRequest) -> RunResult:
         from dataclasses import replace
 
         request = replace(request, program=program)
-    with WaitIndicator() as waiting:
+    is_isolated = Options(**request.isolation).is_isolated
+    with WaitIndicator() as waiting, starting_ahead() if is_isolated else nullcontext():
         return asyncio.run(
             embedded.run_embedded(
                 request,

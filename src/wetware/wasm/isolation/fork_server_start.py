@@ -1,7 +1,7 @@
 """Starts the process of a fork server, possibly before the node that will use it exists.
 
-The server's imports take longer than the node's. So the first `Sandbox` starts the server ahead, and both
-import at the same time. This file imports little, for the same reason.
+The server's imports take longer than the node's. So `ww run` and the first `Sandbox` start the server ahead,
+and both import at the same time. This file imports little, for the same reason.
 """
 
 from __future__ import annotations
