@@ -1,5 +1,7 @@
 """`-c`, `--package` and `--timeout` of `ww run`, and its hint about unused input."""
 
+from functools import partial
+
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from tiny_wheels import make_wheel
@@ -53,7 +55,9 @@ def test_cluster_run_takes_code_and_packages(fleet, wheels):
     assert done.stdout == b"7 ['-c', 'a']\n"
 
 
-def test_hint_appears_only_if_a_program_reads_its_input_and_there_is_some(ww):
+@pytest.mark.parametrize("switch", ["", "shared"], ids=["default", "shared"])
+def test_hint_appears_only_if_a_program_reads_its_input_and_there_is_some(ww, switch):
+    ww = partial(ww, env={"WW_ISOLATION": switch})
     reads = "import sys; print(len(sys.stdin.read()))"
     done = ww("run", "-c", reads, input=b"x")
     assert (done.returncode, done.stdout, HINT in done.stderr) == (0, b"0\n", True)

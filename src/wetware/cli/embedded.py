@@ -320,15 +320,12 @@ def _default_limit_hint(request: RunRequest, reason: ExitReason) -> str:
 
 
 def _missing_input_hint(request: RunRequest) -> str:
-    """Return a hint to use `--stdin` if the program may have read its empty input in place of ours."""
-    from wetware.spawn.options import Options
-
-    is_isolated = Options(**request.isolation).is_isolated  # a worker reports no such read
-    if request.stdin or not (CLOSED_INPUT.was_read or is_isolated):
+    """Return a hint to use `--stdin` if the program has read its empty input in place of ours."""
+    if request.stdin or not CLOSED_INPUT.was_read:
         return ""
     from wetware.cli.local_input import unused_input_hint
 
-    return unused_input_hint(was_wanted=CLOSED_INPUT.was_read)
+    return unused_input_hint(was_wanted=True)
 
 
 def unrunnable_program_hint(request: RunRequest) -> str:

@@ -659,6 +659,7 @@ class IsolatedGuest:
     def ended(self, reported: object) -> None:
         report = decode_exit_report(reported)
         self._reported_reason = report.reason
+        CLOSED_INPUT.was_read |= report.has_read_closed_input
         self._reported_output_bytes, self.memory_bytes = report.output_bytes, report.memory_bytes
         # The worker may already have exited, and its clock with it. Its report can only raise the figure.
         self._cpu_ns = max(self._cpu_ns, report.cpu_ns - self._cpu_before)

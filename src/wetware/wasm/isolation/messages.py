@@ -255,6 +255,7 @@ class ExitReport(NamedTuple):
     memory_bytes: int
     cpu_ns: int
     is_reusable: bool
+    has_read_closed_input: bool
 
 
 def decode_exit_report(fields: object) -> ExitReport:
@@ -277,7 +278,8 @@ def decode_exit_report(fields: object) -> ExitReport:
         case _:
             raise _invalid_field("kind")
     used_amounts = _count(fields, "output"), _count(fields, "memory"), _count(fields, "cpu_ns")
-    return ExitReport(reason, *used_amounts, type(reason) is Exited and fields.get("reusable") is True)
+    is_reusable = type(reason) is Exited and fields.get("reusable") is True
+    return ExitReport(reason, *used_amounts, is_reusable, fields.get("read_closed_input") is True)
 
 
 def _invalid_field(name: str) -> MessageError:

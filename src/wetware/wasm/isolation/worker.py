@@ -564,6 +564,7 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         if is_reusable := task.reusable and type(reason) is Exited and not scheduler.has_subprocesses:
             program.engine.memories.reclaim()
     used |= {"cpu_ns": time.process_time_ns(), "reusable": is_reusable}
+    used["read_closed_input"] = CLOSED_INPUT.was_read
     link.is_corked = True
     link.send(messages.GUEST_ENDED, json.dumps({**reason.to_dict(), **used}).encode())
     link.is_corked = False
