@@ -1,6 +1,7 @@
 """A client or a gateway of the previous release works with a current node, and the reverse."""
 
 import base64
+import contextlib
 import json
 
 import httpx2
@@ -39,9 +40,17 @@ def test_modes_actions_and_variables_of_guests_work_between_releases(sides):
     assert run_program(client, "control_guests.py") == "done\n"
 
 
-def test_refusals_keep_their_classes_between_releases(sides):
+def test_refusals_keep_their_classes_between_releases(sides, tmp_path):
     node, client = sides
-    messages = json.loads(run_program(client, "errors.py", node.address))
+    with contextlib.ExitStack() as stack:
+        if (
+            client["PYTHONPATH"]
+            != (shared := environment(ROOT, tmp_path, WW_ISOLATION="shared"))["PYTHONPATH"]
+        ):
+            # Only shared mode refuses an absent import, and the earlier client cannot ask for that mode.
+            node = stack.enter_context(NodeProcess(shared, "--data", tmp_path / "node", *LOOPBACK))
+            client = environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path)
+        messages = json.loads(run_program(client, "errors.py", node.address))
     assert len(messages) == 4
     assert "wetware|" not in str(messages)
 

@@ -19,7 +19,7 @@ async def main():
             (FailedError, lambda: node.spawn(b"\0asm broken")),
             (OverloadedError, lambda: node.spawn(LARGE, limits=wetware.Limits(memory="1MiB"))),
             (NoSandboxError, node.sandboxes["a" * ID_LENGTH].info),
-            (wetware.NotRunnableError, lambda: node.prepare(imports=["absent"])),
+            (wetware.NotRunnableError, lambda: node.prepare(imports=["absent"], isolation="shared")),
         ):
             try:
                 await call()
