@@ -74,6 +74,7 @@ def entries(node):
 
 
 @pytest.mark.nightly  # like the next test: building and compiling the crawler takes 40 seconds
+@pytest.mark.default_isolation
 async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
     _, nodes, clusters = two
     pages = {path: "".join(f'<a href="{link}">' for link in links) for path, links in LINKS.items()}
@@ -127,6 +128,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
 
 
 @pytest.mark.nightly
+@pytest.mark.default_isolation
 async def test_crawler_without_the_cluster_view_exits_instead_of_waiting(two, crawler, here):
     """The crawler sees no nodes, finds no capability store to register in, and reports that."""
     _, nodes, _ = two
