@@ -55,7 +55,9 @@ async def two(tmp_path):
 async def crawler(two, go_module):
     """Provide the precompiled program, because remote callers get limited compile time."""
     program = await asyncio.to_thread(go_module("tests/guests/go/crawler").read_bytes)
-    return await two[1][0].load(program)
+    loaded = await (node := two[1][0]).load(program)
+    await node._parts[3].prepare_spawn(loaded, None, isolated=True)  # workers have their own code
+    return loaded
 
 
 @pytest.fixture
