@@ -56,6 +56,15 @@ async def end_upload(client):
         await client.reader.readuntil(b"0\r\n\r\n")
 
 
+@pytest.mark.slow
+@pytest.mark.default_isolation
+async def test_requests_reuse_a_worker_by_default(node):
+    site = (await served(node, echoing())).site
+    async with Client(site.address) as client:
+        assert (await client.ask("/")).status == 200
+    await until(lambda: node._parts[2].workers.used._idle)
+
+
 @pytest.mark.guarantee("wasi-http")
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 async def test_each_request_gets_a_fresh_instance(node, isolation):
