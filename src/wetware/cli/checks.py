@@ -176,6 +176,7 @@ def _check_isolation() -> Outcome:
     from wetware import Node
     from wetware.spawn.options import is_shared_by_default
     from wetware.wasm.isolation.confinement import missing_isolation_layers
+    from wetware.wasm.system.file_rules import has_good_landlock
 
     async def run() -> int:
         async with Node() as node:
@@ -188,6 +189,9 @@ def _check_isolation() -> Outcome:
     if missing := missing_isolation_layers():
         todo = f"use a kernel with {' and '.join(missing)} so that --isolated adds a second isolation layer"
         return "missing", "isolated processes work, but are not confined", todo
+    if not has_good_landlock():
+        found = "confined by seccomp; without Landlock 2, helper processes open their files, which is slower"
+        return "ok", f"isolated processes work, {found}", ""
     return "ok", "isolated processes work, confined by Landlock and seccomp", ""
 
 

@@ -15,7 +15,7 @@ from wetware.services.outbound.grants import NETWORK_GRANT_NAMES, granted_capabi
 from wetware.spawn.lineage import Lineage, current_lineage
 from wetware.spawn.option_rows import dataclass
 from wetware.spawn.options import Kind, Options, accepted_by, changed
-from wetware.wasm.runtime.wasi_setup import normalize_granted_directories, warn_if_importable
+from wetware.wasm.runtime.wasi_setup import normalize_granted_directories
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -93,9 +93,6 @@ def build_spawn_plan(
     """
     if dirs := normalize_granted_directories(options.dirs):
         check_grantable(directory.host for directory in dirs)
-        for directory in dirs:
-            if directory.writable:
-                warn_if_importable(directory.host)
     capabilities, channel = granted_capabilities(options), options.channel
     plan = changed(
         SpawnPlan.of(program, options), dirs=dirs, capabilities=capabilities, lineage=current_lineage()

@@ -8,15 +8,18 @@ import fcntl
 import os
 import platform
 import signal
+import time
 from typing import Final
 
 __all__ = [
+    "adopt_orphans",
     "append_to_file",
     "die_with_parent",
     "fill_holes",
     "memfd_create",
     "pidfd_open",
     "pidfd_send_signal",
+    "process_cpu_ns",
     "seal_content",
     "seal_size",
 ]
@@ -24,6 +27,7 @@ __all__ = [
 _MEMFD_CREATE_SYSCALLS: Final = {"x86_64": 319, "aarch64": 279}
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # the same on all architectures
 _PR_SET_PDEATHSIG: Final = 1
+_PR_SET_CHILD_SUBREAPER: Final = 36
 _MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
 _F_ADD_SEALS: Final = 1033
 _F_GET_SEALS: Final = 1034
@@ -57,6 +61,19 @@ def die_with_parent(parent: int) -> None:
     _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:  # no signal will come, so this process would never end
         os._exit(1)
+
+
+def adopt_orphans() -> None:
+    """Become the parent of the descendants whose parents end. A container's first process may reap none."""
+    _libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+
+
+def process_cpu_ns(pid: int) -> int:
+    """Return the CPU time of all threads of a process in nanoseconds, or 0 if it is gone or `pid` is 0."""
+    try:  # the clock that `clock_getcpuclockid` would return
+        return pid and time.clock_gettime_ns((~pid << 3) | 2)
+    except OSError:
+        return 0
 
 
 def memfd_create(name: str, *, sealable: bool = False) -> int:

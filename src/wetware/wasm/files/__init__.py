@@ -3,7 +3,8 @@
 Both have one interface, to which `wasm/wasi2/` and `wasm/posix/` translate a guest's calls. `mounts.py`
 resolves every path of a sandbox over all of them, and `granted_inputs.py` moves an input file into the grant
 that would hide it. One function confines every path on disk (`confined_paths.py`), and `nested_grants.py`
-protects a read-only grant inside a writable one.
+protects a read-only grant inside a writable one. A worker that Landlock cannot confine uses the store of a
+helper process (`remote_store.py`, `store_server.py`).
 
 `open_files.py` has an open file of either kind, with its position, and `host_files.py` owns the host's
 descriptors. A Python guest's reads and writes arrive there from the streams of `wasm/wasi2/io.py`.

@@ -44,24 +44,27 @@ from wetware.wasm.files.host_modes import HostModes, clear_set_id_bits
 from wetware.wasm.files.kernel_stat import file_number, guest_stat, read_entries
 from wetware.wasm.files.listing import MAX_LISTING_BYTES
 from wetware.wasm.files.lock_directories import LockDirectories
-from wetware.wasm.files.nested_grants import NestedGrants
+from wetware.wasm.files.nested_grants import NestedGrants, Protection
 from wetware.wasm.files.tree_paths import MAX_LINKS
+from wetware.wasm.runtime.deferred_warnings import replace_warning
+from wetware.wasm.runtime.host_code import HOST_CODE_IS_READ_ONLY
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.files.host_files import HostFile
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["FileStore"]
+__all__ = ["FIRST_DIRECTORY_FD", "FileStore"]
 
 _HOST_FLAGS: Final = (os.O_CREAT, os.O_DIRECTORY, os.O_EXCL, os.O_TRUNC)
 _HOST_FLAGS_BY_OFLAGS: Final = tuple(
     sum(flag for bit, flag in enumerate(_HOST_FLAGS) if oflags >> bit & 1) for oflags in range(16)
 )
 _GIVEN_TIME, _CURRENT_TIME = 1, 2  # WASI's flags for the time of access; those for modification follow
-_FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
+FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
+_HOST_CODE_SUBJECT: Final = -1  # of a warning; the others are numbers of files
 
 
 class FileStore:
@@ -70,6 +73,7 @@ class FileStore:
     Args:
         limit: The maximum number of descriptors, including the three standard streams.
         directories: The granted directories. Raises `LocalError` if one cannot be opened.
+        warn: Takes the place of `replace_warning`.
 
     Attributes:
         device: The `Stat.device` of its files.
@@ -80,19 +84,25 @@ class FileStore:
 
     __slots__ = (
         *("_files", "_host", "_lock_directories", "_locks", "_modes", "_nested", "_next", "_paths"),
-        *("folders", "lock", "roots", "user"),
+        *("_warn", "folders", "lock", "roots", "user"),
     )
     device = GRANTED_DEVICE
 
-    def __init__(self, limit: int, directories: Sequence[OpenDirectory]) -> None:
+    def __init__(
+        self,
+        limit: int,
+        directories: Sequence[OpenDirectory],
+        warn: Callable[[int, str | None], None] = replace_warning,
+    ) -> None:
         DELAYED_CLOSES.close_unlocked()
+        self._warn = warn
         self.user = FileUser()
         self.lock = threading.RLock()
         self.folders: set[int] = set()
-        self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
+        self.roots = range(FIRST_DIRECTORY_FD, FIRST_DIRECTORY_FD + len(directories))
         self._next = self.roots.stop
         self._nested = NestedGrants(directories)
-        self._host = HostFiles(limit - _FIRST_DIRECTORY_FD)
+        self._host = HostFiles(limit - FIRST_DIRECTORY_FD)
         self._files: dict[int, HostFile] = {}
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks = GuestLocks()
@@ -107,7 +117,7 @@ class FileStore:
                     f"the directory granted as {grant.guest} cannot be opened; check its permissions and "
                     "`ulimit -n`"
                 ) from None
-        self._modes = HostModes({each.number for each in self._files.values()})
+        self._modes = HostModes({each.number for each in self._files.values()}, warn)
 
     @property
     def refused(self) -> int:
@@ -130,6 +140,10 @@ class FileStore:
             raise FileError(abi.EIO)
         return file
 
+    def host_file(self, descriptor: int) -> HostFile:
+        """Return the host's side of an open file."""
+        return self._file(descriptor)
+
     # --- the right to make changes
     @contextlib.contextmanager
     def _changing(
@@ -148,19 +162,25 @@ class FileStore:
         if follow:
             encoded = _without_last_link(start.descriptor, encoded)
         with _entry(start.descriptor, encoded) as (folder, name):
-            if self._nested.protected and self._nested.protects_entry(
-                folder, name, content=content, place=place
-            ):
-                raise FileError(abi.EPERM)
+            if self._nested.protects_any:
+                self._refuse(self._nested.protects_entry(folder, name, content=content, place=place), path)
             yield folder, name
 
     def _check_changeable(self, file: HostFile) -> None:
         """Refuse a change to a protected file's metadata, for which it need not be open for writing."""
-        with as_file_error():
-            if not file.grant.writable or (
-                self._nested.protected and self._nested.protects_open_file(file.descriptor)
-            ):
-                raise FileError(abi.EPERM)
+        if not file.grant.writable:
+            raise FileError(abi.EPERM)
+        if self._nested.protects_any:
+            with as_file_error():
+                self._refuse(self._nested.protects_open_file(file.descriptor), None)
+
+    def _refuse(self, protection: Protection | None, path: str | None) -> None:
+        """Raise `FileError` if a file is protected. An errno cannot tell a reason, so a warning does."""
+        if protection is Protection.HOST_CODE:
+            name = "a file" if path is None else f"{path!r:.200}"
+            self._warn(_HOST_CODE_SUBJECT, f"{name} was not changed: {HOST_CODE_IS_READ_ONLY}")
+        if protection is not None:
+            raise FileError(abi.EPERM)
 
     def is_writable(self, root: int) -> bool:
         """Return whether a directory was granted for writing."""
@@ -170,9 +190,11 @@ class FileStore:
         """Raise `FileError` unless the grants allow changes to the file at a path in a granted directory."""
         if not self.is_writable(root):
             raise FileError(abi.EROFS)
-        if self._nested.protected:
-            with self._changing(root, path, follow=True, content=True):
-                pass
+        if self._nested.protects_any:
+            start = self._file(root).descriptor
+            with _entry(start, _without_last_link(start, encode_path(path))) as (folder, name):
+                if self._nested.protects_entry(folder, name, content=True, place=False):
+                    raise FileError(abi.EPERM)  # this is only a question, so it needs no warning
 
     # --- descriptors
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
@@ -189,7 +211,7 @@ class FileStore:
         if write:
             how |= os.O_RDWR if read else os.O_WRONLY
         if not (write or flags & (CREATE | TRUNCATE)) or (
-            start.grant.writable and not self._nested.protected
+            start.grant.writable and not self._nested.protects_any
         ):
             file = self._host.open(start.descriptor, start.grant, encode_path(path), how)
         else:
@@ -248,8 +270,13 @@ class FileStore:
         file = self._file(descriptor)
         if not file.writes:
             raise FileError(abi.EBADF)
-        clear_set_id_bits(file)
+        self.prepare_change(descriptor)
         return file
+
+    def prepare_change(self, descriptor: int) -> None:
+        """Clear the setuid and setgid bits of a file that is open for writing."""
+        if (file := self._file(descriptor)).writes:
+            clear_set_id_bits(file)
 
     def write(self, descriptor: int, content: bytes, offset: int) -> int:
         """Write at an offset, and return the number of bytes written."""
@@ -257,7 +284,7 @@ class FileStore:
         try:
             count = os.pwrite(file.descriptor, content[:MAX_TRANSFER_BYTES], offset)
             if file.syncs_writes:
-                os.fsync(file.descriptor)
+                self.sync(descriptor, data_only=False)
         except (OSError, OverflowError) as error:
             raise file_error(error) from None
         return count
@@ -268,7 +295,7 @@ class FileStore:
         try:
             count = append_to_file(file.descriptor, content[:MAX_TRANSFER_BYTES])
             if file.syncs_writes:
-                os.fsync(file.descriptor)
+                self.sync(descriptor, data_only=False)
         except OSError as error:
             raise file_error(error) from None
         return count

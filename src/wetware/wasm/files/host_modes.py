@@ -21,10 +21,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError, as_file_error, file_error
 from wetware.wasm.files.kernel_stat import VISIBLE_MODE_BITS
-from wetware.wasm.runtime.deferred_warnings import defer_warning, withdraw_warning
 
 if TYPE_CHECKING:
-    from collections.abc import Container
+    from collections.abc import Callable, Container
 
     from wetware.wasm.files.host_files import HostFile
 
@@ -71,15 +70,16 @@ class HostModes:
 
     Args:
         roots: The `file_number` of each granted directory.
+        warn: Works like `deferred_warnings.replace_warning`.
 
     Attributes:
         withheld: The write permissions that the latest changes of modes left out, by `file_number`.
     """
 
-    __slots__ = ("_roots", "withheld")
+    __slots__ = ("_roots", "_warn", "withheld")
 
-    def __init__(self, roots: Container[int]) -> None:
-        self._roots = roots
+    def __init__(self, roots: Container[int], warn: Callable[[int, str | None], None]) -> None:
+        self._roots, self._warn = roots, warn
         self.withheld: dict[int, int] = {}
 
     def set_mode(self, file: HostFile, mode: int) -> int:
@@ -109,9 +109,10 @@ class HostModes:
 
     def check_mode(self, file: HostFile, result: int, expected: int | None, path: str) -> None:
         """Warn the calling process if it expects another mode than `set_mode` has set (invariant 3)."""
-        withdraw_warning(file.number)
-        if expected not in (None, result):
-            defer_warning(
+        if expected in (None, result):
+            self._warn(file.number, None)
+        else:
+            self._warn(
                 file.number,
                 f"{path!r:.200} got the mode {result:03o} instead of {expected:03o}, because it is in a "
                 "granted directory; set such a mode on the host, or use a file in memory",
@@ -136,4 +137,4 @@ class HostModes:
                 bits &= ~stat.S_IWGRP
             os.fchmod(file.descriptor, found.st_mode & 0o777 | bits)
             if bits == withheld:
-                withdraw_warning(file.number)
+                self._warn(file.number, None)

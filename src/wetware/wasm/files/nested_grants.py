@@ -7,11 +7,14 @@ Invariants:
 2. The directories that lead to such a grant cannot be renamed, or a guest could put another in its place.
 3. A directory that is granted both ways is writable.
 4. A check that cannot be completed raises `OSError`, and so refuses the change.
+5. The host's code (`runtime/host_code.py`) is protected likewise. Where that is a file, a link or a path that
+   does not exist, its name is reserved in the deepest folder that exists.
 """
 
 from __future__ import annotations
 
 import contextlib
+import enum
 import errno
 import os
 import stat
@@ -25,11 +28,18 @@ if TYPE_CHECKING:
 
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["NestedGrants"]
+__all__ = ["NestedGrants", "Protection"]
 
 _MAX_DEPTH: Final = 2048
 """The most parents that one check visits. With renames, a guest can build a tree of any depth."""
 _Identity: TypeAlias = tuple[int, int]
+
+
+class Protection(enum.Enum):
+    """The reason why something in a writable grant must not change."""
+
+    READ_ONLY_GRANT = enum.auto()
+    HOST_CODE = enum.auto()
 
 
 def _identity(found: os.stat_result) -> _Identity:
@@ -51,6 +61,18 @@ def _ancestry(folder: int, until: Container[_Identity]) -> list[_Identity]:
     return chain
 
 
+def _open_deepest_folder(path: str) -> tuple[int, str]:
+    """Open the deepest folder of a real path. Also return the next name, or "" if the path is that folder."""
+    name = ""
+    while True:
+        try:
+            return os.open(path or "/", os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW), name
+        except FileNotFoundError, NotADirectoryError, PermissionError:
+            if not path:
+                raise
+            path, _, name = path.rpartition("/")
+
+
 def _skip_unreadable(error: OSError) -> None:
     if not isinstance(error, FileNotFoundError | PermissionError):
         raise error
@@ -60,12 +82,14 @@ class NestedGrants:
     """The read-only grants of a process that are inside its writable ones. Raises `LocalError`.
 
     Attributes:
-        protected: Those grants, by device and inode.
+        protects_any: Whether there is such a grant, or a writable one contains code of the host.
     """
 
     def __init__(self, directories: Sequence[OpenDirectory]) -> None:
-        self.protected: dict[_Identity, OpenDirectory] = {}
-        self._immovable: set[_Identity] = set()
+        self._protected: dict[_Identity, Protection] = {}
+        self._immovable: dict[_Identity, Protection] = {}
+        self._reserved: set[tuple[_Identity, bytes]] = set()  # in lower case: a file system may ignore it
+        self._trees: list[tuple[str, int | None, Protection]] = []  # each protected folder's path and start
         self._writable = {_identity(os.fstat(each.descriptor)) for each in directories if each.writable}
         for grant in (each for each in directories if self._writable and not each.writable):
             try:
@@ -76,12 +100,36 @@ class NestedGrants:
                     f"{error.strerror}; check their permissions and `ulimit -n`"
                 ) from None
             if chain[0] not in self._writable and self._writable.intersection(chain):
-                self.protected[chain[0]] = grant
-                self._immovable.update(chain)
-        self._grants = {*self._writable, *self.protected}
+                self._protected[chain[0]] = Protection.READ_ONLY_GRANT
+                self._immovable |= dict.fromkeys(chain, Protection.READ_ONLY_GRANT)
+                self._trees.append((".", grant.descriptor, Protection.READ_ONLY_GRANT))
+        for grant in directories:
+            try:
+                for path in grant.host_code:
+                    self._protect_host_code(path)
+            except OSError as error:
+                raise LocalError(
+                    f"the host's modules in the directory granted as {grant.guest} cannot be protected: "
+                    f"{error.strerror}; check their permissions and `ulimit -n`"
+                ) from None
+        self._grants = {*self._writable, *self._protected}
+        self.protects_any = bool(self._immovable)
 
-    def protects_entry(self, folder: int, name: bytes, *, content: bool, place: bool) -> bool:
-        """Return whether an entry of an open folder must not change. It need not exist.
+    def _protect_host_code(self, path: str) -> None:
+        folder, name = _open_deepest_folder(path)
+        try:
+            chain = _ancestry(folder, ())
+        finally:
+            os.close(folder)
+        self._immovable = dict.fromkeys(chain, Protection.HOST_CODE) | self._immovable
+        if name:
+            self._reserved.add((chain[0], os.fsencode(name).lower()))
+        elif chain[0] not in self._protected:
+            self._protected[chain[0]] = Protection.HOST_CODE
+            self._trees.append((path, None, Protection.HOST_CODE))
+
+    def protects_entry(self, folder: int, name: bytes, *, content: bool, place: bool) -> Protection | None:
+        """Return why an entry of an open folder must not change, or else None. It need not exist.
 
         Args:
             folder: The host's descriptor.
@@ -89,16 +137,20 @@ class NestedGrants:
             content: Whether the change affects the file's content or metadata, or gives it another name.
             place: Whether it removes or replaces the entry.
         """
-        if self._protects_folder(folder):
-            return True
+        if protection := self._protects_folder(folder):
+            return protection
+        if self._reserved and (_identity(os.fstat(folder)), name.lower()) in self._reserved:
+            return Protection.HOST_CODE
         try:
             found = os.lstat(name, dir_fd=folder)
         except FileNotFoundError:
-            return False
-        return (place and _identity(found) in self._immovable) or (content and self._protects_inode(found))
+            return None
+        if place and _identity(found) in self._immovable:
+            return self._immovable[_identity(found)]
+        return self._protects_inode(found) if content else None
 
-    def protects_open_file(self, descriptor: int) -> bool:
-        """Return whether the metadata of an open file or folder must not change."""
+    def protects_open_file(self, descriptor: int) -> Protection | None:
+        """Return why the metadata of an open file or folder must not change, or else None."""
         found = os.fstat(descriptor)
         if stat.S_ISDIR(found.st_mode):
             return self._protects_folder(descriptor)
@@ -106,32 +158,33 @@ class NestedGrants:
             return self._protects_inode(found)
         path = os.readlink(f"/proc/self/fd/{descriptor}", dir_fd=descriptor)  # workers have only `readlinkat`
         if path.endswith(" (deleted)"):  # its remaining name could be anywhere
-            return True
-        folder = os.open(path.rpartition("/")[0], os.O_PATH | os.O_DIRECTORY)
+            return Protection.READ_ONLY_GRANT
+        parent, name = os.path.split(os.fsencode(path))
+        folder = os.open(parent, os.O_PATH | os.O_DIRECTORY)
         try:
-            return self._protects_folder(folder)
+            return self.protects_entry(folder, name, content=False, place=False)
         finally:
             os.close(folder)
 
-    def _protects_folder(self, folder: int) -> bool:
-        return _ancestry(folder, self._grants)[-1] in self.protected
+    def _protects_folder(self, folder: int) -> Protection | None:
+        return self._protected.get(_ancestry(folder, self._grants)[-1])
 
-    def _protects_inode(self, found: os.stat_result) -> bool:
+    def _protects_inode(self, found: os.stat_result) -> Protection | None:
         if stat.S_ISDIR(found.st_mode):
-            return _identity(found) in self.protected
-        return found.st_nlink > 1 and _identity(found) in self._linked_files
+            return self._protected.get(_identity(found))
+        return self._linked_files.get(_identity(found)) if found.st_nlink > 1 else None
 
     @cached_property
-    def _linked_files(self) -> set[_Identity]:
+    def _linked_files(self) -> dict[_Identity, Protection]:
         """The protected files that have several names. The guest cannot add to them."""
-        files = set()
-        for grant in self.protected.values():
-            for _, folders, names, folder in os.fwalk(dir_fd=grant.descriptor, onerror=_skip_unreadable):
+        files = {}
+        for top, start, protection in self._trees:
+            for _, folders, names, folder in os.fwalk(top, dir_fd=start, onerror=_skip_unreadable):
                 if _identity(os.fstat(folder)) in self._writable:
                     folders.clear()
                     continue
                 for name in names:
                     with contextlib.suppress(FileNotFoundError):
                         if (found := os.lstat(name, dir_fd=folder)).st_nlink > 1:
-                            files.add(_identity(found))
+                            files[_identity(found)] = protection
         return files

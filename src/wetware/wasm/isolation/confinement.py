@@ -8,10 +8,12 @@ Invariants:
 1. Every file and module that the worker still needs is opened and loaded first.
 2. The worker has a single thread when it restricts its files. Landlock applies to the calling thread and
    those that it creates later, so any other thread could still open everything that the node's user can.
-3. A layer that the system lacks is skipped, and the node warns of that. Every other layer is applied, or
-   else the guest does not run.
+3. If the system lacks seccomp, it is skipped, and the node warns of that. Otherwise it is applied, or else
+   the guest does not run.
 4. Afterwards, no ctypes callback is created or freed: either would write to a page of code. Only a worker
    with `Task.loads_late` can still change its code.
+5. A worker can make system calls with paths only if Landlock confines it to its directories. If Landlock
+   cannot, the worker gets the filter of one without directories, and a helper (`file_helper.py`).
 """
 
 from __future__ import annotations
@@ -22,22 +24,24 @@ import logging
 import math
 import os
 import resource
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
 from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.files.host_modes import MAY_HAVE_FSETID
 from wetware.wasm.isolation.descriptors import revoke_descriptors
+from wetware.wasm.isolation.file_helper import start_file_helper
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
-from wetware.wasm.system.file_rules import landlock_version, restrict_files
+from wetware.wasm.system.file_rules import can_restrict_to, landlock_version, restrict_files
 from wetware.wasm.system.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 from wetware.wasm.system.system_calls import (
     MACHINE,
     build_seccomp_filter,
     can_apply_seccomp,
     has_seccomp,
+    restrict_file_helper_system_calls,
     restrict_system_calls,
 )
 from wetware.wasm.unsafe.memory import make_code_read_only
@@ -45,6 +49,7 @@ from wetware.wasm.unsafe.memory import make_code_read_only
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from wetware.wasm.isolation.file_helper import FileHelper
     from wetware.wasm.isolation.messages import Task
     from wetware.wasm.limits import Limits
 
@@ -68,13 +73,8 @@ _CAP_DAC_OVERRIDE, _CAP_DAC_READ_SEARCH, _CAP_FOWNER = 1 << 1, 1 << 2, 1 << 3
 
 
 def missing_isolation_layers() -> list[str]:
-    """Return the names of the isolation layers that this system lacks or refuses."""
-    missing = []
-    if not landlock_version():
-        missing.append("Landlock")
-    if not can_apply_seccomp():
-        missing.append("seccomp")
-    return missing
+    """Return the names of the necessary isolation layers that this system lacks or refuses."""
+    return [] if can_apply_seccomp() else ["seccomp"]
 
 
 @cache
@@ -82,7 +82,7 @@ def warn_of_missing_layer(name: str) -> None:
     """Warn once that a guest runs without an isolation layer."""
     logging.getLogger(__name__).warning(
         "isolated programs are not fully confined, because this kernel lacks %s: code that escapes from "
-        "WebAssembly could act as this user; use a kernel with Landlock and seccomp (see `ww doctor`)",
+        "WebAssembly could act as this user; use a kernel with seccomp (see `ww doctor`)",
         name,
     )
 
@@ -94,17 +94,23 @@ def max_worker_bytes(limits: Limits) -> int:
 
 def prepare() -> None:
     """Compute what all workers have in common, so that those forked afterwards start faster."""
+    landlock_version()
     if "seccomp" not in missing_isolation_layers():
         for files, writable in ((False, False), (True, False), (True, True)):
             build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
 
 
 def confine(
-    task: Task, make_threads: Callable[[], object] = lambda: None, *, interpreted: bool = False
-) -> None:
+    task: Task,
+    make_threads: Callable[[], object] = lambda: None,
+    *,
+    interpreted: bool = False,
+    node: int | None = None,
+) -> FileHelper | None:
     """Drop every privilege that the task does not need, before the guest's first instruction.
 
-    `make_threads` starts the worker's own threads, which are confined too. Raises `LocalError` if the kernel
+    `make_threads` starts the worker's own threads, which are confined too. `node` is the worker's socket.
+    Returns the helper through which the directories must be used, if any. Raises `LocalError` if the kernel
     refuses a step.
     """
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
@@ -118,14 +124,22 @@ def confine(
         images = revoke_descriptors()
         _set_rlimits(task, interpreted=interpreted)
         forbid_new_privileges()
-    pagemap = None
+    pagemap = helper = None
+    with _step("starting a helper for its directories"):
+        if files and not can_restrict_to(task.directories):
+            helper = start_file_helper(task, node, partial(_confine_file_helper, writable=writable))
+            files = writable = False
     if task.scans_pages:
         with _step("dropping its Linux capabilities"):  # first, or the map would show physical addresses
             _drop_capabilities(files=files, writable=writable)
         pagemap = DIRTY_PAGE_SCANNER.descriptor()
     # The order matters: earlier threads would keep their privileges, and later none can be created.
-    with _step("applying Landlock"):
-        restrict_files(task.directories)
+    if files:
+        with _step("applying Landlock"):
+            restrict_files(task.directories)
+    elif helper is None:  # Landlock would hold back the signal that kills a helper when its worker ends
+        with contextlib.suppress(OSError):  # seccomp alone keeps this worker from all files
+            restrict_files(())
     with _step("dropping its Linux capabilities"):
         _drop_capabilities(files=files, writable=writable)
     make_threads()
@@ -134,6 +148,13 @@ def confine(
             restrict_system_calls(
                 files=files, writable=writable, images=images, pagemap=pagemap, loads_code=task.loads_late
             )
+    return helper
+
+
+def _confine_file_helper(*, writable: bool) -> None:
+    _drop_capabilities(files=True, writable=writable)
+    if has_seccomp():
+        restrict_file_helper_system_calls(writable=writable)
 
 
 @contextlib.contextmanager

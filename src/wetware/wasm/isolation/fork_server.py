@@ -28,7 +28,7 @@ import socket
 import sys
 from typing import TYPE_CHECKING
 
-from wetware.base.system.linux import die_with_parent, pidfd_open
+from wetware.base.system.linux import adopt_orphans, die_with_parent, pidfd_open
 from wetware.errors import LocalError
 from wetware.wasm.isolation.records import (
     FORK_FOR_COMPONENTS,
@@ -61,6 +61,7 @@ def main() -> None:
     os.set_blocking(writes, False)
     signal.set_wakeup_fd(writes, warn_on_full_buffer=False)
     signal.signal(signal.SIGCHLD, lambda *_: None)
+    adopt_orphans()  # the file helpers of workers that have ended
     _warm_up()
     if sys.argv[2:] == ["ahead"]:
         engines.commands()
@@ -101,8 +102,9 @@ def main() -> None:
                     node.send(WORKER_STATUS_RECORD.pack(count, 0, STILL_RUNNING))
     for pid in numbers:
         os.kill(pid, signal.SIGKILL)
-    for pid in numbers:
-        os.waitpid(pid, 0)
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            os.wait()
     os._exit(0)  # skip interpreter shutdown, which is slow and has nothing to close
 
 
@@ -160,10 +162,15 @@ def _freeze_heap() -> None:
 
 def _reap_workers(node: socket.socket, numbers: dict[int, int]) -> None:
     """Reap the workers that have exited, and report them to the node."""
-    while numbers:
-        pid, status = os.waitpid(-1, os.WNOHANG)
+    while True:
+        try:
+            pid, status = os.waitpid(-1, os.WNOHANG)
+        except ChildProcessError:
+            break
         if not pid:
             break
+        if pid not in numbers:  # a file helper
+            continue
         with contextlib.suppress(OSError):
             node.send(WORKER_STATUS_RECORD.pack(numbers.pop(pid), pid, os.waitstatus_to_exitcode(status)))
 

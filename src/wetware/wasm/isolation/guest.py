@@ -30,6 +30,7 @@ from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
+from wetware.wasm.files.remote_store import HELPER_LOST_STATUS
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
@@ -307,19 +308,19 @@ class IsolatedGuest:
         self._ended = ended
         self._call_later("start", START_TIMEOUT_SECONDS, self._start_clock)
 
-    def on_ready(self, cpu_ns: int, has_landlock: bool, has_seccomp: bool) -> None:
+    def on_ready(self, cpu_ns: int, helper_pid: int, has_seccomp: bool) -> None:
         if self.is_ready:
             raise MessageError("the worker has reported twice that it is ready")
         self.is_ready = True
+        if self.worker is not None:  # no code of the guest has run yet, so the pid is true
+            self.worker.helper_pid = helper_pid
         if not self.started.is_set():
             setup_ns = max(0, cpu_ns - self.program.spent_ns - self._cpu_before)
             self._cpu_before += setup_ns
             self.charged -= setup_ns
             self._start_clock()
         if not has_seccomp:
-            warn_of_missing_layer("seccomp" if has_landlock else "Landlock and seccomp")
-        elif not has_landlock and self.wasi and self.wasi.directories:  # else seccomp forbids opening files
-            warn_of_missing_layer("Landlock")
+            warn_of_missing_layer("seccomp")
 
     def _start_clock(self) -> None:
         if self.started.is_set():
@@ -470,7 +471,7 @@ class IsolatedGuest:
             arguments=None if wasi is None else wasi.arguments,
             environment={} if wasi is None else dict(wasi.environment),
             directories=[
-                Directory("", given.guest, given.writable)
+                Directory("", given.guest, given.writable, given.host_code)
                 for given in (() if wasi is None else wasi.directories)
             ],
             network=self.network is not None,
@@ -778,6 +779,8 @@ def _crash_reason(status: int | None, limits: Limits) -> ExitReason:
         return Limit("cpu", None, limits.cpu)
     if status == -signal.SIGALRM and limits.deadline is not None:
         return deadline_reached(limits.deadline)
+    if status == HELPER_LOST_STATUS:
+        return Trapped("the helper process that opens its files has ended; start the program again")
     if status < 0:
         name = signal.Signals(-status).name if -status in set(signal.Signals) else f"signal {-status}"
         return Trapped(f"its worker was ended by {name}")

@@ -127,8 +127,9 @@ MAX_CONNECTIONS: Final = 256
 """The maximum number of a worker's network connections that are pending or open."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
-READY_REPORT: Final = struct.Struct("<Q??")
-"""The CPU time that a worker has used so far in nanoseconds, and whether it has Landlock and seccomp."""
+READY_REPORT: Final = struct.Struct("<QI?")
+"""The CPU time that a worker has used so far in nanoseconds, its file helper's pid or 0, and whether it has
+seccomp."""
 _HEADER: Final = struct.Struct("<BI")
 _MAX_TEXT_LENGTH: Final = 4096
 

@@ -29,6 +29,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
+from wetware.base.system.linux import process_cpu_ns
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import Exited, ExitReason, Trapped
@@ -49,7 +50,7 @@ from wetware.wasm.runtime.wasi_setup import OpenDirectory, WasiSetup
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
-from wetware.wasm.system.file_rules import Directory, landlock_version
+from wetware.wasm.system.file_rules import Directory
 from wetware.wasm.system.system_calls import has_seccomp
 
 if TYPE_CHECKING:
@@ -440,7 +441,8 @@ def _create_fiber(
     if task.arguments is not None:
         wasi = WasiSetup(task.arguments, task.environment)
         wasi.directories = [
-            OpenDirectory(files.pop(0), each.guest, writable=each.writable) for each in task.directories
+            OpenDirectory(files.pop(0), each.guest, each.host_code, writable=each.writable)
+            for each in task.directories
         ]
     stdin, stdout, stderr = streams
     fiber = Fiber(scheduler, program, task.limits, stdin, stdout, stderr, wasi, None)
@@ -499,9 +501,12 @@ class _Lasting:
     program: Program | None = None
     watch: WatchdogThread | None = None
     stacks: StackServer | None = None
+    helper_pid: int = 0
 
 
-def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting, stack_socket: socket.socket | None) -> None:
+def _confine_for(
+    fiber: Fiber, task: Task, lasting: _Lasting, stack_socket: socket.socket | None, link: Link
+) -> None:
     program = fiber.program
 
     def make_threads() -> None:
@@ -513,9 +518,12 @@ def _confine_for(fiber: Fiber, task: Task, lasting: _Lasting, stack_socket: sock
 
     program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
     if fiber.wasi is not None and (opened := fiber.wasi.directories):
-        granted = [Directory(each.alias, each.guest, each.writable) for each in opened]
+        granted = [Directory(each.alias, each.guest, each.writable, each.host_code) for each in opened]
         task = task._replace(directories=granted)
-    confine(task, make_threads, interpreted=program.engine.interpreted)
+    helper = confine(task, make_threads, interpreted=program.engine.interpreted, node=link.fileno())
+    if helper is not None and fiber.wasi is not None:
+        lasting.helper_pid, fiber.wasi.file_helper = helper
+        fiber.wasi.close()
     lasting.program = program
 
 
@@ -542,8 +550,8 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         if lasting.program is None:
             if task.loads_late:
                 engines.prepare_late_loads()
-            _confine_for(fiber, task, lasting, stack_socket)
-            report = messages.READY_REPORT.pack(time.process_time_ns(), landlock_version(), has_seccomp())
+            _confine_for(fiber, task, lasting, stack_socket, link)
+            report = messages.READY_REPORT.pack(time.process_time_ns(), lasting.helper_pid, has_seccomp())
             link.send_in_full(messages.READY, report)
         if lasting.watch is not None:
             _set_up_watchdog(fiber, scheduler, link, lasting.watch)
@@ -563,7 +571,7 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
         if is_reusable := task.reusable and type(reason) is Exited and not scheduler.has_subprocesses:
             program.engine.memories.reclaim()
-    used |= {"cpu_ns": time.process_time_ns(), "reusable": is_reusable}
+    used |= {"cpu_ns": time.process_time_ns() + process_cpu_ns(lasting.helper_pid), "reusable": is_reusable}
     used["read_closed_input"] = CLOSED_INPUT.was_read
     link.is_corked = True
     link.send(messages.GUEST_ENDED, json.dumps({**reason.to_dict(), **used}).encode())

@@ -10,7 +10,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Final, Literal
 
-from wetware.base.system.linux import pidfd_send_signal
+from wetware.base.system.linux import pidfd_send_signal, process_cpu_ns
 
 if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode
@@ -35,6 +35,7 @@ class Worker:
     Attributes:
         number: The id by which the node and the fork server refer to the worker.
         pid: The worker's process id.
+        helper_pid: That of its file helper, or 0.
         connection: The socket for its current or next run.
         following: The socket for the run after the current one, if there may be one.
         code: The code that a reused worker has loaded. Its files stay charged while this refers to it.
@@ -45,13 +46,13 @@ class Worker:
     """
 
     __slots__ = (
-        *("_clock", "_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
-        *("_measured_at", "_seen_cpu_ns", "code", "number", "pid", "runs", "stacks"),
+        *("_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
+        *("_measured_at", "_seen_cpu_ns", "code", "helper_pid", "number", "pid", "runs", "stacks"),
     )
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
         self.number = number
-        self.pid = pid
+        self.pid, self.helper_pid = pid, 0
         self.connection = connection
         connection.settimeout(None)  # under a default timeout, even `MSG_DONTWAIT` would wait
         self.following: socket.socket | None = None
@@ -60,8 +61,6 @@ class Worker:
         self.code: WorkerCode | None = None
         self.stacks: StackClient | None = None
         self._pidfd = pidfd
-        # The CPU clock of all its threads, as `clock_getcpuclockid` would return it.
-        self._clock = (~pid << 3) | 2
         self._status_path = f"/proc/{pid}/status"
 
     def signal(self, number: int) -> None:
@@ -81,11 +80,8 @@ class Worker:
         return before != self._seen_cpu_ns
 
     def cpu_ns(self) -> int:
-        """Return the worker's CPU time in nanoseconds, or 0 if it is gone."""
-        try:
-            return time.clock_gettime_ns(self._clock)
-        except OSError:
-            return 0
+        """Return the CPU time of the worker and its file helper in nanoseconds, or 0 if they are gone."""
+        return process_cpu_ns(self.pid) + process_cpu_ns(self.helper_pid)
 
     def measure(self) -> tuple[int, int]:
         """Return the worker's memory in bytes and its number of threads, or zeros if it is gone.
@@ -103,7 +99,8 @@ class Worker:
             self.signal(signal.SIGKILL)
             return 0, 0
         threads = int(fields.get(b"Threads", 1))
-        kibibytes = sum(int(fields.get(name, 0)) for name in (b"RssAnon", b"VmSwap", b"VmPTE"))
+        resident = b"RssAnon" if b"RssAnon" in fields else b"VmRSS"  # gVisor has only the total
+        kibibytes = sum(int(fields.get(name, 0)) for name in (resident, b"VmSwap", b"VmPTE"))
         return kibibytes * 1024 + threads * _KERNEL_BYTES_PER_THREAD, threads
 
     @property

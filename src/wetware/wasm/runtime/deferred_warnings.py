@@ -14,7 +14,7 @@ from wetware.wasm.runtime.hostcall import CURRENT_FIBERS
 if TYPE_CHECKING:
     from wetware.wasm.runtime.caller import Caller
 
-__all__ = ["defer_warning", "print_warnings", "withdraw_warning"]
+__all__ = ["defer_warning", "print_warnings", "replace_warning"]
 
 _MAX_WARNINGS: Final = 32
 
@@ -27,10 +27,12 @@ def defer_warning(subject: int, problem: str) -> None:
             fiber.warnings[subject] = problem
 
 
-def withdraw_warning(subject: int) -> None:
-    """Undo `defer_warning`."""
+def replace_warning(subject: int, problem: str | None) -> None:
+    """Withdraw the warning about a subject, and defer another unless `problem` is None."""
     if (fiber := CURRENT_FIBERS.get(get_ident())) is not None and fiber.warnings:
         fiber.warnings.pop(subject, None)
+    if problem is not None:
+        defer_warning(subject, problem)
 
 
 def print_warnings(caller: Caller) -> None:

@@ -12,12 +12,14 @@ Invariants:
 4. A stack larger than `UNCHARGED_STACK_BYTES` belongs to the process that was being polled when it was
    allocated (`StackUsage`). A process has one for each of its wasmtime stores.
 5. Native code touches every page that it passes (stack probes), so a stack's resident pages are contiguous.
+6. If the kernel reports untouched pages as resident, as gVisor does, a stack ends where it has only zeros.
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections import deque
+from functools import cache
 from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
@@ -46,6 +48,18 @@ MEASURE_INTERVAL_PER_STACK_NS: Final = 100_000
 
 _SCAN_WINDOW_BYTES: Final = 256 << 10
 """The size of the range that one system call examines."""
+_ZEROS: Final = bytes(64 << 10)
+"""This many zeros count as the end of a stack. A single page of them could be part of a large frame."""
+
+
+@cache
+def _can_see_untouched_pages() -> bool:
+    mapping = Mapping(PAGE_BYTES)
+    mapping.resize(PAGE_BYTES)
+    try:
+        return not any(mapping.resident_pages(0, PAGE_BYTES))
+    finally:
+        mapping.unmap()
 
 
 class _Stack:
@@ -73,9 +87,15 @@ class _Stack:
 
         Only the pages below the previous depth are examined.
         """
-        size = self.mapping.size
-        while window := min(_SCAN_WINDOW_BYTES, size - self.depth):
-            untouched = self.mapping.resident_pages(size - self.depth - window, window).find(1)
+        size, asks_kernel = self.mapping.size, _can_see_untouched_pages()
+        while window := min(_SCAN_WINDOW_BYTES if asks_kernel else len(_ZEROS), size - self.depth):
+            start = size - self.depth - window
+            if asks_kernel:
+                untouched = self.mapping.resident_pages(start, window).find(1)
+            elif _ZEROS.startswith(content := self.mapping.read(start, window)):
+                break
+            else:
+                untouched = (window - len(content.lstrip(b"\0"))) // PAGE_BYTES
             if untouched < 0:
                 break
             self.depth += window - untouched * PAGE_BYTES

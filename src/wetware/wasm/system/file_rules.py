@@ -11,8 +11,8 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import re
 import struct
+import threading
 from dataclasses import dataclass
 from functools import cache
 from typing import TYPE_CHECKING, Final
@@ -23,21 +23,26 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-__all__ = ["Directory", "landlock_version", "restrict_files"]
+__all__ = ["Directory", "can_restrict_to", "has_good_landlock", "landlock_version", "restrict_files"]
 
 
 @dataclass(frozen=True, slots=True)
 class Directory:
-    """A granted directory: its paths in the worker (set when its descriptor arrives) and for the guest."""
+    """A granted directory: its paths in the worker (set when its descriptor arrives) and for the guest.
+
+    `host_code` is that of `OpenDirectory`. Landlock cannot enforce it.
+    """
 
     host: str
     guest: str
     writable: bool
+    host_code: Sequence[str] = ()
 
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446  # the system call numbers, on every architecture
 _CREATE_RULESET_VERSION_FLAG: Final = 1
-_FIRST_LINUX_RELEASE: Final = (5, 13)
+_FIRST_GOOD_VERSION: Final = 2
+"""Version 1 (Linux 5.13 to 5.18) refuses every rename and link between two folders."""
 _RULE_PATH_BENEATH: Final = 1
 
 # File access rights, by bit.
@@ -55,24 +60,42 @@ _SCOPE_FLAGS: Final = 0b11  # abstract sockets and signals, from version 6 on
 
 
 @cache
-def _query_version() -> int:
-    """Return the Landlock ABI version, or 0 if the kernel has none. Raises `OSError` if it refuses to say."""
-    try:
-        return syscall(_CREATE, 0, 0, _CREATE_RULESET_VERSION_FLAG)
-    except OSError as error:
-        # Old container runtimes also refuse the calls that their kernel does not have.
-        release = tuple(map(int, re.findall(r"\d+", os.uname().release)))
-        if error.errno in {errno.ENOSYS, errno.EOPNOTSUPP} or release < _FIRST_LINUX_RELEASE:
-            return 0
-        raise
-
-
 def landlock_version() -> int:
     """Return this kernel's Landlock ABI version, or 0 if it has none or refuses it."""
     try:
-        return _query_version()
+        return syscall(_CREATE, 0, 0, _CREATE_RULESET_VERSION_FLAG)
     except OSError:
         return 0
+
+
+def has_good_landlock() -> bool:
+    """Return whether this kernel's Landlock allows all that a writable directory needs."""
+    return landlock_version() >= _FIRST_GOOD_VERSION
+
+
+def can_restrict_to(directories: Sequence[Directory]) -> bool:
+    """Return whether `restrict_files` would confine this process, and leave these directories usable.
+
+    On some file systems, such as Docker Desktop's shared folders, Landlock denies what its rules allow. A
+    restriction cannot be undone, so a thread tries it. Raises `OSError` if none can be started.
+    """
+    if not has_good_landlock():
+        return False
+    passed = threading.Event()
+
+    def trial() -> None:
+        with contextlib.suppress(OSError):
+            restrict_files(directories)
+            for each in directories:
+                os.close(os.open(each.host, os.O_RDONLY | os.O_DIRECTORY))
+            passed.set()
+
+    try:
+        (thread := threading.Thread(target=trial)).start()
+    except RuntimeError as error:
+        raise OSError(errno.EAGAIN, str(error)) from None
+    thread.join()
+    return passed.is_set()
 
 
 def restrict_files(directories: Sequence[Directory], readable: Sequence[str] = ()) -> None:
@@ -83,7 +106,7 @@ def restrict_files(directories: Sequence[Directory], readable: Sequence[str] = (
     The process must have set `no_new_privs` first, or else the kernel rejects the restriction. Raises
     `OSError` for a missing directory, or if the kernel refuses. Does nothing if it has no Landlock.
     """
-    if not (version := _query_version()):
+    if not (version := landlock_version()):
         return
     handled = (1 << _ACCESS_BITS_BY_VERSION.get(version, 16)) - 1
     rules = struct.pack("<QQQ", handled, _NETWORK_RIGHTS * (version >= 4), _SCOPE_FLAGS * (version >= 6))

@@ -6,8 +6,9 @@ Invariants:
 2. No more memory can become executable, so an attacker in a worker is limited to the loaded code. The
    exception is a worker with `loads_code`, whose sandbox may install native modules.
 3. No process or thread can be created.
-4. Only guests with directories can open files, and Landlock decides which (`file_rules.py`). Changing
-   metadata, which Landlock does not cover, needs a writable directory.
+4. Only with `files` does any call take a path. That is for a worker whose directories Landlock confines
+   (`file_rules.py`), and for a file helper. Changing metadata, which Landlock does not cover, needs a
+   writable directory.
 5. New mappings are private, so the node's measurement includes their pages (`Worker.measure`).
 6. The only `ioctl` is `PAGEMAP_SCAN`, on the descriptor of a reused worker's own page map.
 
@@ -36,6 +37,7 @@ __all__ = [
     "can_apply_seccomp",
     "has_seccomp",
     "restrict_compiler_system_calls",
+    "restrict_file_helper_system_calls",
     "restrict_system_calls",
     "syscall",
 ]
@@ -125,6 +127,7 @@ _COMPILER_SYSCALLS: Final = {
     "getcwd": (79, 17),
     "uname": (63, 160),
 }
+_SENDMSG_SYSCALL: Final = (46, 211)
 _PRLIMIT_SYSCALL: Final = (302, 261)
 _FCHMOD_SYSCALL: Final = (91, 52)
 """Allowed only with a writable directory, because Landlock does not restrict changes of modes.
@@ -276,6 +279,7 @@ def build_seccomp_filter(
     images: Sequence[int] = (),
     pagemap: int | None = None,
     compiler: bool = False,
+    sends_files: bool = False,
     loads_code: bool = False,
 ) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
@@ -284,6 +288,8 @@ def build_seccomp_filter(
     code += _if_any([_TGKILL_SYSCALL[column]], _argument(0), *_if_any([pid], _ALLOW), _REFUSE)
     if compiler:
         code += _compiler_rules(column)
+    if sends_files:
+        code += _if_any([_SENDMSG_SYSCALL[column]], _ALLOW)
     if pagemap is not None:
         scan = _argument(1), *_if_any([_PAGEMAP_SCAN], _ALLOW)
         code += _if_any([_IOCTL_SYSCALL[column]], _argument(0), *_if_any([pagemap], *scan), _REFUSE)
@@ -346,6 +352,11 @@ def restrict_system_calls(
 def restrict_compiler_system_calls() -> None:
     """Like `restrict_system_calls`, for the compiler process."""
     _install(build_seccomp_filter(MACHINE, os.getpid(), files=False, compiler=True))
+
+
+def restrict_file_helper_system_calls(*, writable: bool) -> None:
+    """Like `restrict_system_calls`, for a worker's file helper, which also sends descriptors."""
+    _install(build_seccomp_filter(MACHINE, os.getpid(), files=True, writable=writable, sends_files=True))
 
 
 def _install(program: bytes) -> None:

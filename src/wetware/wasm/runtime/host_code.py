@@ -1,0 +1,62 @@
+"""Finds this program's own code inside writable grants. A sandbox that changed it would run unconfined.
+
+`files/nested_grants.py` protects the paths that are found here.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from typing import TYPE_CHECKING, Final
+
+import wetware
+from wetware.base.system.host_paths import trace_links
+from wetware.errors import LocalError
+from wetware.wasm.system.engine_library import current_library
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from wetware.wasm.runtime.wasi_setup import Directory
+
+__all__ = ["HOST_CODE_IS_READ_ONLY", "find_host_code"]
+
+HOST_CODE_IS_READ_ONLY: Final = (
+    "the host imports modules from there (`sys.path` or `sys.prefix`), so that place is read-only, and the "
+    'folders above it cannot be moved; write elsewhere, or grant the directory with writable="all" (:rw-all)'
+)
+
+
+def _code_paths() -> set[str]:
+    """Return the real paths from which this process loads code, and the links that lead to them."""
+    places = [*sys.path, sys.prefix, sys.pycache_prefix, *wetware.__path__, current_library().path]
+    found: set[str] = set()
+    for place in places:
+        if isinstance(place, str | os.PathLike):
+            with contextlib.suppress(FileNotFoundError):  # it is relative, and the current directory is gone
+                real, links = trace_links(place)
+                found.update([real, *links])
+    return found
+
+
+def _contains(grant: Directory, path: str) -> bool:
+    return f"{path}/".startswith(f"{grant.host}/")
+
+
+def find_host_code(grants: Sequence[Directory]) -> list[tuple[str, ...]]:
+    """Return the paths to protect in each grant. Raises `LocalError` if that would be all of a grant."""
+    if not any(each.writable for each in grants):
+        return [()] * len(grants)
+    accepted = [each for each in grants if each.writable == "all"]
+    paths = sorted(path for path in _code_paths() if not any(_contains(each, path) for each in accepted))
+    for grant in grants:
+        if grant.writable and str(grant.host) in paths:
+            # A volume's holder gets this error too, and must not learn the host's path.
+            raise LocalError(
+                f"the directory granted as {grant.guest} cannot be writable, because the host imports "
+                "modules from it (`sys.path` or `sys.prefix`), which a sandbox could then replace; grant a "
+                f'subfolder, as in Dir("out", "{grant.guest}", writable=True), or accept that with '
+                'writable="all" (on the command line, :rw-all)'
+            )
+    return [tuple(path for path in paths if each.writable and _contains(each, path)) for each in grants]
