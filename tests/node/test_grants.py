@@ -4,14 +4,23 @@ import os
 import socket
 
 import pytest
+from isolated_node import BOTH_WAYS, NODES
 from node_guests import guest, idle, responsive
 from open_files import descriptors_below
+from without_landlock import NodeWithoutLandlock
 
 from wetware import Node
 from wetware.errors import LocalError
 from wetware.node import Dir, Limits
 from wetware.process.reasons import Exited, Limit
 from wetware.wasm.common import abi
+
+
+@pytest.fixture(params=[*BOTH_WAYS, pytest.param("helper", marks=pytest.mark.slow)])
+async def node(request, shared_node):
+    """Provide a node for each way in which a process can use its directories."""
+    async with shared_node((NODES | {"helper": NodeWithoutLandlock})[request.param], runners=2) as node:
+        yield node
 
 
 @pytest.fixture
@@ -51,6 +60,7 @@ async def test_no_file_system_by_default(files, path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("node", BOTH_WAYS, indirect=True)
 async def test_file_calls_without_directories_return_ebadf(node):
     """A process without directories calls every WASI file function on descriptors that it lacks."""
     for name, kinds in abi.SIGNATURES.items():

@@ -129,12 +129,19 @@ def compare(seed, files, top, *, absolute_links):
 @pytest.mark.search
 @pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
-    ("mount", "nested"), [("/tmp", False), ("/some/grant", False), ("/some/grant", True)]
+    ("mount", "nested", "has_helper"),
+    [
+        ("/tmp", False, False),
+        ("/some/grant", False, False),
+        ("/some/grant", True, False),
+        ("/some/grant", True, True),
+    ],
 )
-def test_random_operations_match_linux(tmp_path, mount, nested, seeds):
+def test_random_operations_match_linux(tmp_path, mount, nested, has_helper, seeds):
     (tmp_path / "granted/inner").mkdir(parents=True)
     inner = [Directory(tmp_path / "granted/inner", "/inner")] * nested
-    with sandbox_process(Directory(tmp_path / "granted", "/some/grant", writable=True), *inner) as files:
+    outer = Directory(tmp_path / "granted", "/some/grant", writable=True)
+    with sandbox_process(outer, *inner, has_helper=has_helper) as files:
         for seed in seeds:
             (top := tmp_path / str(seed)).mkdir()
             files.mkdir(f"{mount}/{seed}")

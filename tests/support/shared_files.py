@@ -1,6 +1,8 @@
 """A sandbox's files without a guest, for tests of `wasm/posix/`."""
 
 import contextlib
+import socket
+import threading
 from types import SimpleNamespace
 
 from wetware.wasm.common import abi
@@ -8,6 +10,8 @@ from wetware.wasm.component.handles import Handles
 from wetware.wasm.files.file_nodes import DEVICES, StorageSpace
 from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.files.file_tree import FileTree
+from wetware.wasm.files.remote_store import RemoteStore
+from wetware.wasm.files.store_server import serve_store
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.posix.process_files import ProcessFiles
@@ -53,12 +57,28 @@ class FakeProcess:
 
 
 @contextlib.contextmanager
-def sandbox_process(*directories):
+def _served_store(limit, directories):
+    """Yield the store that a worker with a file helper has. Here a thread takes the helper's place."""
+    ours, theirs = socket.socketpair()
+    thread = threading.Thread(target=serve_store, args=(theirs, limit, directories))
+    thread.start()
+    try:
+        yield RemoteStore(ours, limit, directories)
+    finally:
+        ours.close()
+        thread.join()
+        theirs.close()
+
+
+@contextlib.contextmanager
+def sandbox_process(*directories, has_helper=False):
     """Yield the files of a process in a new sandbox with these granted directories."""
     root = FakeProcess()
     root.wasi = WasiSetup(["test"], None, directories)
+    stack, given = contextlib.ExitStack(), (root.limits.descriptors, root.wasi.directories)
     if directories:
-        root.handles = Handles(HostMemory(), FileStore(root.limits.descriptors, root.wasi.directories))
+        store = stack.enter_context(_served_store(*given)) if has_helper else FileStore(*given)
+        root.handles = Handles(HostMemory(), store)
     tree = FileTree(StorageSpace(), root.charge_memory)
     tree.mount("dev", DEVICES)
     tree.mount("tmp", tree.new_folder(StorageSpace()))
@@ -68,4 +88,5 @@ def sandbox_process(*directories):
     finally:
         if root.handles.tree is not None:
             root.handles.close()
+        stack.close()
         root.wasi.close()

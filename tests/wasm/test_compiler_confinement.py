@@ -25,6 +25,7 @@ from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.session_format import PackList, SessionDescription
 from wetware.wasm.python.unpacking import unpack
+from wetware.wasm.system.file_rules import landlock_version
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 
@@ -58,7 +59,9 @@ def forged(text):
 
 
 @pytest.mark.guarantee("helper-processes")
-@pytest.mark.skipif(bool(missing_isolation_layers()), reason="needs Landlock and seccomp")
+@pytest.mark.skipif(
+    bool(missing_isolation_layers()) or not landlock_version(), reason="needs Landlock and seccomp"
+)
 async def test_compiler_reaches_no_file_network_or_process(compiler, tmp_path):
     (secret := tmp_path / "secret").write_text("key")
     for attempt in (

@@ -12,7 +12,7 @@ from wetware.process.reasons import Limit
 from wetware.wasm.isolation.guest import _crash_reason
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
-from wetware.wasm.system.file_rules import landlock_version
+from wetware.wasm.system.file_rules import has_good_landlock
 from wetware.wasm.system.system_calls import build_seccomp_filter
 
 ATTEMPTS = """
@@ -86,7 +86,7 @@ def port():
 
 
 @pytest.mark.guarantee("process-isolation")
-@pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
+@pytest.mark.skipif(not has_good_landlock(), reason="this kernel has no good Landlock")
 def test_confined_process_can_access_only_its_grants(tmp_path, port):
     for name in ("read-only", "writable"):
         (tmp_path / name).mkdir()
@@ -101,7 +101,7 @@ def test_confined_process_can_access_only_its_grants(tmp_path, port):
     ]
 
 
-@pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
+@pytest.mark.skipif(not has_good_landlock(), reason="this kernel has no good Landlock")
 def test_file_permissions_cannot_be_changed_without_a_writable_directory(tmp_path, port):
     (tmp_path / "file").write_text("content")
     assert done_by(tmp_path, "", port, granted=True) == ["read what was granted", "take memory"]
@@ -212,11 +212,19 @@ asyncio.run(main())
 
 @pytest.mark.guarantee("process-isolation")
 @pytest.mark.slow
-@pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
-@pytest.mark.parametrize(("layer", "call"), [("Landlock", "444"), ("Landlock", "446"), ("seccomp", "0")])
-def test_guest_does_not_run_if_the_kernel_refuses_a_layer(layer, call):
-    reason = subprocess.check_output([sys.executable, "-c", REFUSED, call], text=True)
-    assert f"was not started, because its worker could not be confined: applying {layer} failed" in reason
+def test_guest_does_not_run_if_the_kernel_refuses_seccomp():
+    reason = subprocess.check_output([sys.executable, "-c", REFUSED, "0"], text=True)
+    assert "was not started, because its worker could not be confined: applying seccomp failed" in reason
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("call", ["444", "446"])
+def test_guest_runs_with_or_without_a_directory_if_the_kernel_refuses_landlock(call, tmp_path):
+    granting = REFUSED.replace('"process"', f'"process", dirs=[wetware.Dir("{tmp_path}")]')
+    for source in REFUSED, granting:
+        assert (
+            subprocess.check_output([sys.executable, "-c", source, call], text=True) == "exited with code 0\n"
+        )
 
 
 def test_refused_seccomp_counts_as_missing():

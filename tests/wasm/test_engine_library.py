@@ -15,7 +15,8 @@ from wetware.cli.checks import run_check
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm.compiling import compiler
 from wetware.wasm.python import data_package
-from wetware.wasm.runtime.wasi_setup import warn_if_importable
+from wetware.wasm.runtime.host_code import find_host_code
+from wetware.wasm.runtime.wasi_setup import Directory
 from wetware.wasm.system import engine_library
 from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
 from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
@@ -150,12 +151,9 @@ def test_no_helper_starts_after_the_library_is_replaced_but_a_link_may_change(se
         start_helper("os:getpid")
 
 
-def test_writable_grant_with_the_library_is_reported(selected, caplog):
+def test_library_is_protected_inside_a_writable_grant(selected):
     selected.write_bytes(stub(PATCH))
-    warn_if_importable(selected.parent / "other")
-    assert not caplog.text
-    warn_if_importable(selected.parent)
-    assert f"may replace wasmtime's library {selected}" in caplog.text
+    assert find_host_code([Directory(selected.parent, writable=True)]) == [(str(selected),)]
 
 
 @pytest.mark.guarantee("engine-library")

@@ -10,6 +10,7 @@ from wetware import Node
 from wetware.wasm.runtime import stacks
 from wetware.wasm.runtime.engine import FIBER_STACK_BYTES, Engine, wat_to_wasm
 from wetware.wasm.runtime.stacks import MAX_POOLED_STACKS, Stacks
+from wetware.wasm.unsafe.memory import PAGE_BYTES, Mapping
 
 EMPTY = wat_to_wasm(b'(module (func (export "_start")))')
 
@@ -27,6 +28,17 @@ def test_stacks_are_reused_and_the_pool_is_bounded():
     assert len(made._pool) == MAX_POOLED_STACKS
     made.free_pooled_allocations()
     assert not made._pool
+
+
+def test_stack_is_measured_by_its_content_if_every_page_counts_as_resident(monkeypatch):
+    monkeypatch.setattr(Mapping, "resident_pages", lambda _, __, length: b"\1" * (length // PAGE_BYTES))
+    monkeypatch.setattr(stacks, "_can_see_untouched_pages", stacks._can_see_untouched_pages.__wrapped__)
+    stack = Stacks(size := 8 << 20).new_stack()
+    assert stack.measure_resident_bytes() == 0
+    for depth in range(2 * PAGE_BYTES, (1 << 20) + 1, 2 * PAGE_BYTES):  # every other page has only zeros
+        stack.mapping.write(size - depth + 8, b"frame")
+    assert stack.measure_resident_bytes() == 1 << 20
+    stack.release()
 
 
 async def test_sequential_processes_reuse_stacks():

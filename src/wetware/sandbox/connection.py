@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 from functools import cache
 from signal import SIGKILL
@@ -144,7 +145,13 @@ def encoded(what: str, text: str | os.PathLike[str]) -> bytes:
 def os_error(number: int, path: str | None = None, problem: str = "") -> OSError:
     """Return Python's error for a number, such as `FileNotFoundError`, which is also a `WetwareError`."""
     kind: type = type(OSError(number, ""))
-    return _error_class(kind)(number, problem or os.strerror(number), path)
+    error = _error_class(kind)(number, problem or os.strerror(number), path)
+    if number == errno.EPERM and path is not None:
+        error.add_note(
+            "a granted directory is read-only unless it is given as writable, and so is any place in it from "
+            "which the host imports modules; no path leads out of it"
+        )
+    return error
 
 
 @cache

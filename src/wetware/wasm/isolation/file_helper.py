@@ -13,6 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
+import array  # noqa: F401 - `socket` imports it to pass a descriptor, when the worker can no longer import
 import contextlib
 import os
 import socket
