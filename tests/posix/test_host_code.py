@@ -11,6 +11,7 @@ from without_landlock import NodeWithoutLandlock
 from wetware import Dir, Node
 from wetware.cli.options import parse_directory_grant
 from wetware.errors import LocalError
+from wetware.services.volumes import VolumeServer
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_types import FileError
 from wetware.wasm.posix.process_files import CREATE, TRUNCATE
@@ -116,6 +117,16 @@ def test_inner_grants_decide(project):
             files.open(path, CREATE | TRUNCATE, write=True).release()
         with pytest.raises(FileError):
             files.open("/w/a/lib/new", CREATE, write=True)
+
+
+def test_holder_of_a_volume_cannot_choose_a_folder_of_the_hosts_code(project):
+    before = state(project)
+    for inside in "a/lib", "a/lib/package", "env/new", "a/later/lib":
+        with pytest.raises(LocalError, match="cannot be writable, because the host imports"):
+            VolumeServer(project, tuple(inside.split("/"))).open_directory("/v")
+    assert state(project) == before
+    assert VolumeServer(project, ("a", "lib"), writable=False).open_directory("/v").host == project / "a/lib"
+    assert VolumeServer(project, ("a", "library")).open_directory("/v").writable
 
 
 def test_command_line_can_accept_the_risk(project):

@@ -17,6 +17,7 @@ from tiny_wheels import make_wheel
 
 from wetware import Dir, Node
 from wetware.base.system.linux import pidfd_open
+from wetware.errors import LocalError
 from wetware.packages.declared import read_dependencies
 from wetware.packages.fetch import fetch
 from wetware.wasm.system.helper_process import start_helper
@@ -70,16 +71,17 @@ def test_helper_imports_only_from_the_installation(probe, tmp_path, monkeypatch,
     assert [Path(each).is_relative_to(project) for each in origins] == [has_dependencies] * 2
 
 
-async def test_writable_grant_from_which_the_program_imports_warns_once(tmp_path, monkeypatch, caplog):
+async def test_writable_grant_from_which_the_program_imports_is_refused(tmp_path, monkeypatch):
     (project := tmp_path / "project").mkdir()
     (project / "data").mkdir()
     monkeypatch.syspath_prepend(project)
-    module, warnings = b'(module (memory (export "memory") 1) (func (export "_start")))', []
+    module = b'(module (memory (export "memory") 1) (func (export "_start")))'
     async with Node() as node:
-        for folder, writable in (project / "data", True), (project, False), (project, True), (project, True):
-            await (await node.spawn(module, dirs={"/work": Dir(folder, writable=writable)})).wait()
-            warnings.append(caplog.text.count(f"may write to {project}"))
-    assert warnings == [0, 0, 1, 1]
+        for folder, writable in (project / "data", True), (project, False):
+            process = await node.spawn(module, dirs={"/work": Dir(folder, writable=writable)})
+            assert await process.wait() == 0
+        with pytest.raises(LocalError, match="/work cannot be writable, because the host imports modules"):
+            await node.spawn(module, dirs={"/work": Dir(project, writable=True)})
 
 
 @pytest.mark.guarantee("helper-processes")

@@ -125,9 +125,12 @@ class VolumeServer(Volume_Server):
             LocalError: the directory does not exist.
             FailedError: the volume was revoked.
         """
-        from wetware.wasm.runtime.wasi_setup import resolved_directory  # clients do not need it
+        from wetware.wasm.runtime.host_code import check_holder_may_write  # clients need neither
+        from wetware.wasm.runtime.wasi_setup import resolved_directory
 
         self._check_access()
+        if self._writable and self._subpath:
+            check_holder_may_write(resolved_directory(self._root, path, writable=True), self._subpath)
         at = self._root
         for name in (".", *self._subpath):
             try:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.runtime.wasi_setup import Directory
 
-__all__ = ["HOST_CODE_IS_READ_ONLY", "find_host_code"]
+__all__ = ["HOST_CODE_IS_READ_ONLY", "check_holder_may_write", "find_host_code"]
 
 HOST_CODE_IS_READ_ONLY: Final = (
     "the host imports modules from there (`sys.path` or `sys.prefix`), so that place is read-only, and the "
@@ -60,3 +60,16 @@ def find_host_code(grants: Sequence[Directory]) -> list[tuple[str, ...]]:
                 'writable="all" (on the command line, :rw-all)'
             )
     return [tuple(path for path in paths if each.writable and _contains(each, path)) for each in grants]
+
+
+def check_holder_may_write(volume: Directory, inside: Sequence[str]) -> None:
+    """Raise `LocalError` if a folder of a writable volume belongs to this program's code.
+
+    The host may grant such a folder itself, but here the volume's holder has chosen it.
+    """
+    chosen = f"{volume.host.joinpath(*inside)}/".lower()  # a file system may ignore the case
+    if any(chosen.startswith(f"{path.lower()}/") for path in find_host_code([volume])[0]):
+        raise LocalError(
+            f"the volume's folder {'/'.join(inside)!r:.200} cannot be writable, because the host imports "
+            "modules from there; use another folder, or mount it read-only"
+        )
