@@ -15,8 +15,10 @@ from without_landlock import NodeWithoutLandlock
 
 from wetware import Dir, Limits
 from wetware.wasm.common import abi
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.files.file_types import CREATE
-from wetware.wasm.files.remote_store import HELPER_LOST_STATUS
+from wetware.wasm.files.remote_store import HELPER_LOST_STATUS, RemoteStore
+from wetware.wasm.files.store_server import _OPERATIONS
 from wetware.wasm.system.file_rules import has_good_landlock
 
 pytestmark = pytest.mark.slow
@@ -141,6 +143,22 @@ def test_worker_gets_no_helper_where_landlock_works(top):
 )
 def test_invalid_request_ends_the_helper_and_its_worker(top, request_source):
     assert run_worker(top, request_source).returncode == HELPER_LOST_STATUS
+
+
+def test_every_other_method_of_the_store_reaches_the_helper():
+    local = {
+        "append",
+        "device",
+        "host_file",
+        "is_writable",
+        "make_named_pipe",
+        "read",
+        "sync_writes",
+        "write",
+    }
+    internal = {"lock_host_range"}  # for the store's own lock directories
+    methods = {name for name in vars(FileStore) if name[0] != "_"} - set(FileStore.__slots__)
+    assert methods - local - internal == {*_OPERATIONS, "free", "refused"} <= vars(RemoteStore).keys()
 
 
 @pytest.fixture

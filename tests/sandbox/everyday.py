@@ -126,7 +126,7 @@ async def by_command(snippet, folder, node):
             (program / name).write_text(content, encoding="utf-8")
     start = "import sys; from wetware.cli.main import main; sys.exit(main())"
     words = ["run", "--stdin", "--dir", f"{folder}:/:rw", program]
-    return _in_a_folder(snippet, folder, [sys.executable, "-c", start, *map(str, words)])
+    return _in_a_folder(snippet, folder, [sys.executable, "-P", "-c", start, *map(str, words)])
 
 
 WAYS = {"run": by_run, "session": in_a_session, "ww run": by_command}
