@@ -16,8 +16,8 @@ from without_landlock import NodeWithoutLandlock
 from wetware import Dir, Limits
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_store import FileStore
-from wetware.wasm.files.file_types import CREATE
-from wetware.wasm.files.remote_store import HELPER_LOST_STATUS, RemoteStore
+from wetware.wasm.files.file_types import CREATE, HELPER_LOST_STATUS
+from wetware.wasm.files.remote_store import RemoteStore
 from wetware.wasm.files.store_server import _OPERATIONS
 from wetware.wasm.system.file_rules import has_good_landlock
 
@@ -27,7 +27,6 @@ WORKER = """
 import fcntl, json, os, socket, sys
 from types import SimpleNamespace
 from wetware.wasm.files.file_types import CREATE, DIRECTORY, TRUNCATE
-from wetware.wasm.files.remote_store import RemoteStore
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.limits import Limits
 from wetware.wasm.runtime.wasi_setup import OpenDirectory
@@ -44,7 +43,7 @@ if helper is None:
     os.rename("file", "sub/file", src_dir_fd=(rw := os.open(f"{{top}}/rw", os.O_PATH)), dst_dir_fd=rw)
     sys.exit("it has no helper")
 # It claims a higher limit, and that both directories are writable.
-store = RemoteStore(helper.socket, 10**6, [OpenDirectory(-1, "", writable=True)] * 2)
+store = helper.open_store(10**6, [OpenDirectory(-1, "", writable=True)] * 2)
 store.lock.acquire()
 RO, RW = store.roots
 

@@ -17,9 +17,9 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.wasm.common import abi
+from wetware.wasm.files.file_store import FileStore
 from wetware.wasm.files.file_types import CREATE, TRUNCATE, FileError, refusing_outside_links
 from wetware.wasm.files.open_files import Descriptor
-from wetware.wasm.files.remote_store import open_store
 from wetware.wasm.posix.calls import descriptors, paths
 from wetware.wasm.posix.calls.invocation import FileCaller, attempt_of
 from wetware.wasm.posix.descriptions import Description, access_flags
@@ -27,7 +27,6 @@ from wetware.wasm.runtime.hostcall import host_function
 from wetware.wasm.wasi import functions
 
 if TYPE_CHECKING:
-    from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_types import Stat
     from wetware.wasm.posix.calls.invocation import OpenOptions
     from wetware.wasm.runtime.caller import Caller
@@ -153,7 +152,7 @@ class ModuleCaller(FileCaller):
         assert fiber.wasi is not None
         grants = fiber.wasi.directories
         channels = fiber.streams - abi.CHANNEL_DESCRIPTOR  # the store counts only the standard streams
-        store = open_store(fiber.limits.descriptors - channels, fiber.wasi)
+        store = (fiber.wasi.remote_store or FileStore)(fiber.limits.descriptors - channels, grants)
         super().__init__(fiber, GrantedFiles(fiber, store))
         self.preopens = {fd: grant.guest.encode() for fd, grant in enumerate(grants, fiber.streams)}
         self.shares_channel_number = fiber.deferred_channel is not None

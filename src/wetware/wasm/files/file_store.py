@@ -47,7 +47,6 @@ from wetware.wasm.files.lock_directories import LockDirectories
 from wetware.wasm.files.nested_grants import NestedGrants, Protection
 from wetware.wasm.files.tree_paths import MAX_LINKS
 from wetware.wasm.runtime.deferred_warnings import replace_warning
-from wetware.wasm.runtime.host_code import HOST_CODE_IS_READ_ONLY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -65,6 +64,10 @@ _HOST_FLAGS_BY_OFLAGS: Final = tuple(
 _GIVEN_TIME, _CURRENT_TIME = 1, 2  # WASI's flags for the time of access; those for modification follow
 FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _HOST_CODE_SUBJECT: Final = -1  # of a warning; the others are numbers of files
+_HOST_CODE_IS_READ_ONLY: Final = (
+    "the host imports modules from there (`sys.path` or `sys.prefix`), so that place is read-only, and the "
+    'folders above it cannot be moved; write elsewhere, or grant the directory with writable="all" (:rw-all)'
+)
 
 
 class FileStore:
@@ -178,7 +181,7 @@ class FileStore:
         """Raise `FileError` if a file is protected. An errno cannot tell a reason, so a warning does."""
         if protection is Protection.HOST_CODE:
             name = "a file" if path is None else f"{path!r:.200}"
-            self._warn(_HOST_CODE_SUBJECT, f"{name} was not changed: {HOST_CODE_IS_READ_ONLY}")
+            self._warn(_HOST_CODE_SUBJECT, f"{name} was not changed: {_HOST_CODE_IS_READ_ONLY}")
         if protection is not None:
             raise FileError(abi.EPERM)
 

@@ -19,6 +19,7 @@ from wetware.errors import LocalError
 from wetware.wasm.common import abi
 from wetware.wasm.files.file_store import FIRST_DIRECTORY_FD, FileStore
 from wetware.wasm.files.file_types import (
+    HELPER_LOST_STATUS,
     MAX_PATH_BYTES,
     FileError,
     FileUser,
@@ -34,21 +35,12 @@ from wetware.wasm.runtime.deferred_warnings import replace_warning
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from wetware.wasm.runtime.wasi_setup import OpenDirectory, WasiSetup
+    from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["HELPER_LOST_STATUS", "RemoteStore", "open_store"]
+__all__ = ["RemoteStore"]
 
-HELPER_LOST_STATUS: Final = os.EX_IOERR
-"""The exit status of a worker whose file helper has ended."""
 _NO_DESCRIPTOR: Final = -1
 _RECEIVE_BYTES: Final = 64 * 1024
-
-
-def open_store(limit: int, wasi: WasiSetup) -> FileStore:
-    """Return the store for a process's granted directories. Raises `LocalError`."""
-    if wasi.file_helper is None:
-        return FileStore(limit, wasi.directories)
-    return RemoteStore(wasi.file_helper, limit, wasi.directories)
 
 
 class RemoteStore(FileStore):

@@ -25,16 +25,16 @@ import math
 import os
 import resource
 from functools import cache, partial
+from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError, LocalError
 from wetware.wasm.files.host_locks import HOST_LOCKS
 from wetware.wasm.files.host_modes import MAY_HAVE_FSETID
 from wetware.wasm.isolation.descriptors import revoke_descriptors
-from wetware.wasm.isolation.file_helper import start_file_helper
 from wetware.wasm.isolation.messages import MAX_CONNECTIONS
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
-from wetware.wasm.system.file_rules import can_restrict_to, landlock_version, restrict_files
+from wetware.wasm.system.file_rules import can_restrict_to, has_good_landlock, restrict_files
 from wetware.wasm.system.linux_capabilities import forbid_new_privileges, read_capabilities, set_capabilities
 from wetware.wasm.system.system_calls import (
     MACHINE,
@@ -94,7 +94,8 @@ def max_worker_bytes(limits: Limits) -> int:
 
 def prepare() -> None:
     """Compute what all workers have in common, so that those forked afterwards start faster."""
-    landlock_version()
+    if not has_good_landlock():
+        import_module("wetware.wasm.isolation.file_helper")
     if "seccomp" not in missing_isolation_layers():
         for files, writable in ((False, False), (True, False), (True, True)):
             build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
@@ -127,6 +128,8 @@ def confine(
     pagemap = helper = None
     with _step("starting a helper for its directories"):
         if files and not can_restrict_to(task.directories):
+            from wetware.wasm.isolation.file_helper import start_file_helper  # most systems never need it
+
             helper = start_file_helper(task, node, partial(_confine_file_helper, writable=writable))
             files = writable = False
     if task.scans_pages:

@@ -17,14 +17,16 @@ import array  # noqa: F401 - `socket` imports it to pass a descriptor, when the 
 import contextlib
 import os
 import socket
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from wetware.base.system.linux import die_with_parent
+from wetware.wasm.files.remote_store import RemoteStore
 from wetware.wasm.files.store_server import serve_store
 from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container
+    from collections.abc import Callable, Container, Sequence
 
     from wetware.wasm.isolation.messages import Task
 
@@ -32,10 +34,10 @@ __all__ = ["FileHelper", "start_file_helper"]
 
 
 class FileHelper(NamedTuple):
-    """A file helper's process id, and the worker's end of its socket."""
+    """A file helper's process id, and what takes the place of `FileStore` in its worker. It works once."""
 
     pid: int
-    socket: socket.socket
+    open_store: Callable[[int, Sequence[OpenDirectory]], RemoteStore]
 
 
 def start_file_helper(task: Task, node: int | None, restrict: Callable[[], None]) -> FileHelper:
@@ -44,7 +46,7 @@ def start_file_helper(task: Task, node: int | None, restrict: Callable[[], None]
     ours, theirs = socket.socketpair()
     if pid := os.fork():
         theirs.close()
-        return FileHelper(pid, ours)
+        return FileHelper(pid, partial(RemoteStore, ours))
     try:
         die_with_parent(worker)
         directories = [

@@ -30,7 +30,7 @@ from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
-from wetware.wasm.files.remote_store import HELPER_LOST_STATUS
+from wetware.wasm.files.file_types import HELPER_LOST_STATUS
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
 from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer

@@ -522,7 +522,7 @@ def _confine_for(
         task = task._replace(directories=granted)
     helper = confine(task, make_threads, interpreted=program.engine.interpreted, node=link.fileno())
     if helper is not None and fiber.wasi is not None:
-        lasting.helper_pid, fiber.wasi.file_helper = helper
+        lasting.helper_pid, fiber.wasi.remote_store = helper.pid, helper.open_store
         fiber.wasi.close()
     lasting.program = program
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import wetware
 from wetware.base.system.host_paths import trace_links
@@ -20,12 +20,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.runtime.wasi_setup import Directory
 
-__all__ = ["HOST_CODE_IS_READ_ONLY", "check_holder_may_write", "find_host_code"]
-
-HOST_CODE_IS_READ_ONLY: Final = (
-    "the host imports modules from there (`sys.path` or `sys.prefix`), so that place is read-only, and the "
-    'folders above it cannot be moved; write elsewhere, or grant the directory with writable="all" (:rw-all)'
-)
+__all__ = ["check_holder_may_write", "find_host_code"]
 
 
 def _code_paths() -> set[str]:
@@ -46,8 +41,6 @@ def _contains(grant: Directory, path: str) -> bool:
 
 def find_host_code(grants: Sequence[Directory]) -> list[tuple[str, ...]]:
     """Return the paths to protect in each grant. Raises `LocalError` if that would be all of a grant."""
-    if not any(each.writable for each in grants):
-        return [()] * len(grants)
     accepted = [each for each in grants if each.writable == "all"]
     paths = sorted(path for path in _code_paths() if not any(_contains(each, path) for each in accepted))
     for grant in grants:
