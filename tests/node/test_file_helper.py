@@ -26,6 +26,7 @@ pytestmark = pytest.mark.slow
 WORKER = """
 import fcntl, json, os, socket, sys
 from types import SimpleNamespace
+from wetware.wasm.files.file_store import OPEN_STORE
 from wetware.wasm.files.file_types import CREATE, DIRECTORY, TRUNCATE
 from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.limits import Limits
@@ -39,11 +40,11 @@ kept = os.open(top, os.O_RDONLY)
 helper = confine(
     SimpleNamespace(limits=Limits(descriptors=20), directories=grants, scans_pages=False, loads_late=False)
 )
-if helper is None:
+if not helper:
     os.rename("file", "sub/file", src_dir_fd=(rw := os.open(f"{{top}}/rw", os.O_PATH)), dst_dir_fd=rw)
     sys.exit("it has no helper")
 # It claims a higher limit, and that both directories are writable.
-store = helper.open_store(10**6, [OpenDirectory(-1, "", writable=True)] * 2)
+store = OPEN_STORE[0](10**6, [OpenDirectory(-1, "", writable=True)] * 2)
 store.lock.acquire()
 RO, RW = store.roots
 
@@ -83,7 +84,7 @@ allowed({
     "change its mode": lambda: os.fchmod(read_only, 0o600),
     "change its times": lambda: os.utime(read_only),
     "lock it without the helper": lambda: fcntl.flock(read_only, fcntl.LOCK_SH),
-    "signal the helper": lambda: os.kill(helper.pid, 0),
+    "signal the helper": lambda: os.kill(helper, 0),
     "receive a folder": receive_folder,
     "ask for a parent's file": lambda: opened(RW, "../secret"),
     "ask for an absolute path": lambda: opened(RW, f"{top}/secret"),

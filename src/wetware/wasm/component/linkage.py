@@ -19,7 +19,7 @@ from wetware.errors import LocalError
 from wetware.wasm.compiling.runnable import ImportTypeError, check_memories
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.files.delayed_closes import DELAYED_CLOSES
-from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.file_store import OPEN_STORE
 from wetware.wasm.memory.host_memory import HostMemory
 from wetware.wasm.unsafe.component import ComponentImports, ComponentLinker
 from wetware.wasm.unsafe.reflection import read_function_types
@@ -200,8 +200,7 @@ class ComponentLinkage:
         memory = HostMemory(fiber, is_subprocess=fiber.program.is_subprocess)
         if not fiber.has_files or fiber.wasi is None:
             return Handles(memory)
-        open_store = fiber.wasi.remote_store or FileStore
-        return Handles(memory, open_store(fiber.limits.descriptors, fiber.wasi.directories))
+        return Handles(memory, OPEN_STORE[0](fiber.limits.descriptors, fiber.wasi.directories))
 
     def linker(
         self,

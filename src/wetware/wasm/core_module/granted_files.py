@@ -17,7 +17,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, Unpack
 
 from wetware.wasm.common import abi
-from wetware.wasm.files.file_store import FileStore
+from wetware.wasm.files.file_store import OPEN_STORE, FileStore
 from wetware.wasm.files.file_types import CREATE, TRUNCATE, FileError, refusing_outside_links
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.posix.calls import descriptors, paths
@@ -152,7 +152,7 @@ class ModuleCaller(FileCaller):
         assert fiber.wasi is not None
         grants = fiber.wasi.directories
         channels = fiber.streams - abi.CHANNEL_DESCRIPTOR  # the store counts only the standard streams
-        store = (fiber.wasi.remote_store or FileStore)(fiber.limits.descriptors - channels, grants)
+        store = OPEN_STORE[0](fiber.limits.descriptors - channels, grants)
         super().__init__(fiber, GrantedFiles(fiber, store))
         self.preopens = {fd: grant.guest.encode() for fd, grant in enumerate(grants, fiber.streams)}
         self.shares_channel_number = fiber.deferred_channel is not None

@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from wetware.wasm.files.host_files import HostFile
     from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
-__all__ = ["FIRST_DIRECTORY_FD", "FileStore"]
+__all__ = ["FIRST_DIRECTORY_FD", "OPEN_STORE", "FileStore"]
 
 _HOST_FLAGS: Final = (os.O_CREAT, os.O_DIRECTORY, os.O_EXCL, os.O_TRUNC)
 _HOST_FLAGS_BY_OFLAGS: Final = tuple(
@@ -509,6 +509,10 @@ class FileStore:
             with contextlib.suppress(FileError):  # as on Linux, an exit reports no such error
                 self._host.close(file)
         self._host.release()
+
+
+OPEN_STORE: Final[list[Callable[[int, Sequence[OpenDirectory]], FileStore]]] = [FileStore]
+"""Opens the store of a guest in this operating-system process. A worker with a file helper replaces it."""
 
 
 @contextlib.contextmanager

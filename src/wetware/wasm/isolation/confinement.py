@@ -49,7 +49,6 @@ from wetware.wasm.unsafe.memory import make_code_read_only
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from wetware.wasm.isolation.file_helper import FileHelper
     from wetware.wasm.isolation.messages import Task
     from wetware.wasm.limits import Limits
 
@@ -107,12 +106,11 @@ def confine(
     *,
     interpreted: bool = False,
     node: int | None = None,
-) -> FileHelper | None:
+) -> int:
     """Drop every privilege that the task does not need, before the guest's first instruction.
 
     `make_threads` starts the worker's own threads, which are confined too. `node` is the worker's socket.
-    Returns the helper through which the directories must be used, if any. Raises `LocalError` if the kernel
-    refuses a step.
+    Returns the pid of its file helper, or else 0. Raises `LocalError` if the kernel refuses a step.
     """
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
         raise InternalError(f"cannot restrict file access: the worker has {threads} threads instead of one")
@@ -125,12 +123,12 @@ def confine(
         images = revoke_descriptors()
         _set_rlimits(task, interpreted=interpreted)
         forbid_new_privileges()
-    pagemap = helper = None
+    pagemap, helper_pid = None, 0
     with _step("starting a helper for its directories"):
         if files and not can_restrict_to(task.directories):
             from wetware.wasm.isolation.file_helper import start_file_helper  # most systems never need it
 
-            helper = start_file_helper(task, node, partial(_confine_file_helper, writable=writable))
+            helper_pid = start_file_helper(task, node, partial(_confine_file_helper, writable=writable))
             files = writable = False
     if task.scans_pages:
         with _step("dropping its Linux capabilities"):  # first, or the map would show physical addresses
@@ -140,7 +138,7 @@ def confine(
     if files:
         with _step("applying Landlock"):
             restrict_files(task.directories)
-    elif helper is None:  # Landlock would hold back the signal that kills a helper when its worker ends
+    elif not helper_pid:  # Landlock would hold back the signal that kills a helper when its worker ends
         with contextlib.suppress(OSError):  # seccomp alone keeps this worker from all files
             restrict_files(())
     with _step("dropping its Linux capabilities"):
@@ -151,7 +149,7 @@ def confine(
             restrict_system_calls(
                 files=files, writable=writable, images=images, pagemap=pagemap, loads_code=task.loads_late
             )
-    return helper
+    return helper_pid
 
 
 def _confine_file_helper(*, writable: bool) -> None:

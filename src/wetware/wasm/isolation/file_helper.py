@@ -18,35 +18,33 @@ import contextlib
 import os
 import socket
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from wetware.base.system.linux import die_with_parent
+from wetware.wasm.files.file_store import OPEN_STORE
 from wetware.wasm.files.remote_store import RemoteStore
 from wetware.wasm.files.store_server import serve_store
 from wetware.wasm.runtime.wasi_setup import OpenDirectory
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Sequence
+    from collections.abc import Callable, Container
 
     from wetware.wasm.isolation.messages import Task
 
-__all__ = ["FileHelper", "start_file_helper"]
+__all__ = ["start_file_helper"]
 
 
-class FileHelper(NamedTuple):
-    """A file helper's process id, and what takes the place of `FileStore` in its worker. It works once."""
+def start_file_helper(task: Task, node: int | None, restrict: Callable[[], None]) -> int:
+    """Fork the helper, which calls `restrict` first, and return its pid. Raises `OSError`.
 
-    pid: int
-    open_store: Callable[[int, Sequence[OpenDirectory]], RemoteStore]
-
-
-def start_file_helper(task: Task, node: int | None, restrict: Callable[[], None]) -> FileHelper:
-    """Fork the helper, which calls `restrict` first. `node` is the socket to the node. Raises `OSError`."""
+    `node` is the worker's socket to the node. The worker's one store will be that of the helper.
+    """
     worker = os.getpid()
     ours, theirs = socket.socketpair()
     if pid := os.fork():
         theirs.close()
-        return FileHelper(pid, partial(RemoteStore, ours))
+        OPEN_STORE[0] = partial(RemoteStore, ours)
+        return pid
     try:
         die_with_parent(worker)
         directories = [

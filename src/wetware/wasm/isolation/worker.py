@@ -520,9 +520,9 @@ def _confine_for(
     if fiber.wasi is not None and (opened := fiber.wasi.directories):
         granted = [Directory(each.alias, each.guest, each.writable, each.host_code) for each in opened]
         task = task._replace(directories=granted)
-    helper = confine(task, make_threads, interpreted=program.engine.interpreted, node=link.fileno())
-    if helper is not None and fiber.wasi is not None:
-        lasting.helper_pid, fiber.wasi.remote_store = helper.pid, helper.open_store
+    interpreted = program.engine.interpreted
+    lasting.helper_pid = confine(task, make_threads, interpreted=interpreted, node=link.fileno())
+    if lasting.helper_pid and fiber.wasi is not None:
         fiber.wasi.close()
     lasting.program = program
 
