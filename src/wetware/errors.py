@@ -38,6 +38,9 @@ __all__ = [
     "WetwareError",
 ]
 
+NO_WORKERS = "no-workers"
+"""The `error_code` of a start on a node whose system cannot confine programs."""
+
 
 class WetwareError(Exception):
     """Base class of all wetware errors.

@@ -308,7 +308,7 @@ async def test_mutated_worker_messages_always_lead_to_a_valid_exit(seed):
 
 
 async def test_worker_cannot_restart_its_clock_or_report_more_memory_than_its_limit():
-    ready = encode_message(messages.READY, messages.READY_REPORT.pack(0, 1, 1))
+    ready = encode_message(messages.READY, messages.READY_REPORT.pack(0, 1))
     async with running(ready + encode_message(messages.TOTAL_MEMORY, U64.pack(1 << 60)) + ready) as found:
         guest, worker = found
         assert "reported twice" in str(await worker.exit)

@@ -23,6 +23,7 @@ from wetware.spawn.wire import new_spawn_request
 from wetware.wasm.isolation.code import WorkerCodeCache
 from wetware.wasm.isolation.guest import IsolatedGuest
 from wetware.wasm.isolation.worker_handle import Worker
+from wetware.wasm.isolation.workers import Workers
 
 pytestmark = pytest.mark.default_isolation
 CROWD = """
@@ -166,13 +167,14 @@ async def test_runs_share_a_worker_only_with_the_same_source_files_and_grants(us
         ("1", {"capabilities": one}),
         *[("1", {"files": {"large": bytes(2 << 20)}})] * 2,
         ("1", {"isolation": "auto"}),
+        *(("1", {"env": {"KEY": key}}) for key in "aba"),
     ]
     async with Node() as node:
         for source, options in runs:
             assert (await node.run(source, **options)).ok
         async with node.interpreter() as python:
             await python.run("1")
-    assert pattern_of(used) == [0, 1, 0, 3, 4, 3, 6, 7, 6, 9, 10, 11, 12]
+    assert pattern_of(used) == [0, 1, 0, 3, 4, 3, 6, 7, 6, 9, 10, 11, 12, 13, 12, 15]
 
 
 @NEEDS_PYTHON_GUESTS
@@ -189,7 +191,50 @@ async def test_jobs_share_a_worker_only_with_the_same_account_source_and_grants(
             for key in "ab":
                 await jobs.add([key])
                 assert (await jobs.result(key, wait=120)).ok
-    assert pattern_of(used) == [0, 0, 2, 2, 4, 4, 6, 6]
+        await ada.secrets.set("key", "rotated")
+        await jobs.add(["c"])
+        assert (await jobs.result("c", wait=120)).ok
+    assert pattern_of(used) == [0, 0, 2, 2, 4, 4, 6, 6, 8]
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+@pytest.mark.guarantee("reused-workers")
+async def test_children_of_a_run_reuse_a_worker_only_if_it_has_asked_for_that(monkeypatch):
+    pids, run = [], IsolatedGuest.run_in_worker
+
+    def record(self, worker):
+        if self.owner.name == "child":
+            pids.append(worker.pid)
+        run(self, worker)
+
+    monkeypatch.setattr(WorkerCodeCache, "_compile_in_background", lambda *_: None)
+    monkeypatch.setattr(IsolatedGuest, "run_in_worker", record)
+    source = """from wetware.guest import connect
+async with connect() as host:
+    await (await host.spawn(program, name="child")).wait()"""
+    async with Node() as node:
+        for mode in None, None, "account", "account":
+            result = await node.run(source, values={"program": EMPTY}, executor=True, isolation=mode)
+            assert result.ok, result.stderr
+    assert pattern_of(pids) == [0, 1, 2, 2]
+
+
+@pytest.mark.slow
+async def test_job_waits_for_another_node_if_its_own_refuses_workers(tmp_path, monkeypatch):
+    async def refuse(self, *, components):
+        self._on_answer("it is a test")
+        await check_system(self, components=components)
+
+    check_system = Workers.check_system
+    monkeypatch.setattr(Workers, "check_system", refuse)
+    monkeypatch.setattr(Workers, "prefork", lambda *_, **__: None)
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        await (jobs := await (await cluster.login("ada")).client.jobs("q")).use(EMPTY)
+        await jobs.add(["a"])
+        while not (reasons := await jobs.waiting()):  # noqa: ASYNC110 - nothing announces them
+            await asyncio.sleep(0.05)
+        assert "cannot confine programs" in reasons[0].reason
 
 
 @pytest.mark.slow
@@ -231,7 +276,7 @@ async def test_switch_accepts_only_shared(monkeypatch):
 
 
 @pytest.mark.slow
-async def test_worker_is_measured_only_if_it_has_run(monkeypatch):
+async def test_idle_worker_is_rarely_measured(monkeypatch):
     measured, measure = [], Worker.measure
     monkeypatch.setattr(Worker, "measure", lambda worker: measured.append(worker) or measure(worker))
 
@@ -247,7 +292,7 @@ async def test_worker_is_measured_only_if_it_has_run(monkeypatch):
         os.kill((worker := process.fiber.worker).pid, signal.SIGSTOP)
         await until(lambda: worker.state() == "parked")
         await until(lambda: not is_sampled())
-        assert not any(is_sampled() for _ in range(3))
+        assert sum(is_sampled() for _ in range(100)) == 1  # the kernel can still add huge pages
         before = worker.cpu_ns()
         os.kill(worker.pid, signal.SIGCONT)  # the node is not told, as with a worker that claims to be idle
         await until(lambda: worker.cpu_ns() > before and measured)

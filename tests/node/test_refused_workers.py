@@ -20,7 +20,7 @@ from wetware.wasm.isolation import workers
 from wetware.wasm.system import helper_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.default_isolation, pytest.mark.usefixtures("real_processes")]
-PIDFD_SEND_SIGNAL, PIDFD_OPEN = 424, 434
+PIDFD_SEND_SIGNAL, PIDFD_OPEN, LANDLOCK_CREATE = 424, 434, 444
 SECCOMP = {"x86_64": 317, "aarch64": 277}[platform.machine()]
 FAIL, KILL = 0x50000, 0x80000000
 FILTERED = """
@@ -88,6 +88,12 @@ def test_refusal_fails_the_start_unless_the_program_is_shared(call, action, caus
     lines = done.stdout.splitlines()
     assert [cause in line and "WW_ISOLATION=shared" in line for line in lines[:3]] == [True] * 3
     assert (lines[3:], done.stderr) == (["exited False"] * 2, "")
+
+
+@pytest.mark.parametrize("number", [errno.ENOSYS, errno.EPERM])
+def test_refused_landlock_stops_no_program(number, tmp_path):
+    done = run_python(FILTERED, LANDLOCK_CREATE, FAIL | number, cwd=tmp_path)
+    assert (done.stdout.splitlines(), done.stderr) == (["exited True"] * 3 + ["exited False"] * 2, "")
 
 
 def test_shortage_is_no_refusal(tmp_path):

@@ -14,11 +14,11 @@ from waiting import until
 from wetware import Dir
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation import guest
-from wetware.wasm.isolation.confinement import missing_isolation_layers
 from wetware.wasm.isolation.workers import SPARE_WORKERS
+from wetware.wasm.system.system_calls import can_apply_seccomp
 
 pytestmark = [
-    pytest.mark.skipif(bool(missing_isolation_layers()), reason="this kernel lacks a layer"),
+    pytest.mark.skipif(not can_apply_seccomp(), reason="this kernel lacks a layer"),
     pytest.mark.usefixtures("real_processes"),
 ]
 DAC_OVERRIDE, DAC_READ_SEARCH, FOWNER = 2, 4, 8

@@ -19,13 +19,13 @@ from wetware.wasm.compiling.child_results import decode_result, encode_result
 from wetware.wasm.compiling.compiler import Compiler
 from wetware.wasm.compiling.turns import on_behalf_of
 from wetware.wasm.files.file_nodes import SavedFile
-from wetware.wasm.isolation.confinement import missing_isolation_layers
 from wetware.wasm.limits import Limits
 from wetware.wasm.memory.dirty_pages import OwnedFile
 from wetware.wasm.python.bundle import MAX_BUNDLE_BYTES
 from wetware.wasm.python.session_format import PackList, SessionDescription
 from wetware.wasm.python.unpacking import unpack
 from wetware.wasm.system.file_rules import landlock_version
+from wetware.wasm.system.system_calls import can_apply_seccomp
 
 pytestmark = pytest.mark.usefixtures("real_processes")
 
@@ -59,9 +59,7 @@ def forged(text):
 
 
 @pytest.mark.guarantee("helper-processes")
-@pytest.mark.skipif(
-    bool(missing_isolation_layers()) or not landlock_version(), reason="needs Landlock and seccomp"
-)
+@pytest.mark.skipif(not can_apply_seccomp() or not landlock_version(), reason="needs Landlock and seccomp")
 async def test_compiler_reaches_no_file_network_or_process(compiler, tmp_path):
     (secret := tmp_path / "secret").write_text("key")
     for attempt in (

@@ -230,9 +230,9 @@ def test_guest_runs_with_or_without_a_directory_if_the_kernel_refuses_landlock(c
 def test_refused_seccomp_counts_as_missing():
     source = REFUSED.replace(
         "asyncio.run(main())",
-        "from wetware.wasm.isolation import confinement; print(*confinement.missing_isolation_layers())",
+        "from wetware.wasm.system import system_calls; print(system_calls.can_apply_seccomp())",
     )
-    assert "seccomp" in subprocess.check_output([sys.executable, "-c", source, "0"], text=True)
+    assert "False" in subprocess.check_output([sys.executable, "-c", source, "0"], text=True)
 
 
 THREADED = """

@@ -174,21 +174,24 @@ def _check_isolation() -> Outcome:
     import asyncio
 
     from wetware import Node
+    from wetware.errors import LocalError
     from wetware.spawn.options import is_shared_by_default
-    from wetware.wasm.isolation.confinement import missing_isolation_layers
     from wetware.wasm.system.file_rules import has_good_landlock
 
     async def run() -> int:
         async with Node() as node:
             return await (await node.spawn(_EMPTY_PROGRAM, isolation="process")).wait()
 
+    try:
+        code = asyncio.run(run())
+    except LocalError as error:  # the system refuses workers, and the error has the cause and the remedy
+        if not is_shared_by_default():
+            raise
+        return "missing", f"programs without a mode are not confined, and others do not start: {error}", ""
+    if code:
+        return "wrong", f"an empty program exited with {code} in an isolated process", ""
     if is_shared_by_default():
         return "missing", "programs without a mode are not confined", "unset WW_ISOLATION to confine them"
-    if code := asyncio.run(run()):  # if the system refuses workers, the error names the cause and the remedy
-        return "wrong", f"an empty program exited with {code} in an isolated process", ""
-    if missing := missing_isolation_layers():
-        todo = f"use a kernel with {' and '.join(missing)} so that --isolated adds a second isolation layer"
-        return "missing", "isolated processes work, but are not confined", todo
     if not has_good_landlock():
         found = "confined by seccomp; without Landlock 2, helper processes open their files, which is slower"
         return "ok", f"isolated processes work, {found}", ""

@@ -675,7 +675,7 @@ def _imported_capabilities(plan: SpawnPlan, functions: OwnFunctions) -> Collecti
         if plan.program.can_talk or len(names) > MAX_NAMES:
             raise LocalError(
                 f"an isolated component cannot import more than {MAX_NAMES} capabilities, or any together "
-                "with ww:guest/host; remove some of its imports"
+                'with ww:guest/host; remove some of its imports, or pass isolation="shared" if you trust it'
             )
     return names
 

@@ -47,7 +47,7 @@ from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_EndedResults, Executor_PsResults, Executor_Server, Limits
 from wetware.schema.inheritance_capnp import Inheritable_Server
-from wetware.services.reuse_labels import combined_label
+from wetware.services.reuse_labels import BY_SOURCE, combined_label
 from wetware.services.volumes import MAX_DIRECTORIES, local_volumes
 from wetware.spawn.lineage import Lineage
 from wetware.spawn.options import Options, Role, changed
@@ -346,12 +346,15 @@ class ExecutorFacade(Executor_Server):
         least = "shared" if self.client_session is None else self.client_session.isolation
         if least not in ("shared", "account") or (root is not None and not root.reuse_label):
             return ""
+        if root is not None and root.reuse_label.startswith(BY_SOURCE) and not label:
+            return ""  # its source says nothing of the child's
         # Without a label, only a parent or the policy allows reuse, and nothing can compare the grants.
         is_imposed = not options.asks_for_worker if root is not None else options.isolation == "shared"
         if not label and (has_grants or not is_imposed):
             return ""
         # With its parent's label, a child cannot choose to follow the runs of another label.
-        return combined_label(label, None if self.root is None else self.root.reuse_label)
+        prefix = BY_SOURCE * label.startswith(BY_SOURCE)
+        return prefix + combined_label(label, None if self.root is None else self.root.reuse_label)
 
     async def prepare_spawn(self, program: Program, options: Options) -> WorkerCode | None:
         """Call `Loader.prepare_spawn` for this holder."""

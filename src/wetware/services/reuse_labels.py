@@ -23,8 +23,10 @@ from typing import Final
 
 from wetware.spawn.options import Options, Role, changed
 
-__all__ = ["combined_label", "label_with_grants"]
+__all__ = ["BY_SOURCE", "combined_label", "label_with_grants"]
 
+BY_SOURCE: Final = "="
+"""The first character of a label that no caller has asked for, and that children do not inherit."""
 _MAX_COMPARED_FILE_BYTES: Final = 1 << 20
 """Comparing more would take longer than a new worker, and block the event loop."""
 _tokens: Final[dict[int, tuple[weakref.ref[object], bytes]]] = {}
@@ -56,23 +58,30 @@ def label_with_grants(options: Options, *, source: object = None, by_name: bool 
     grants = [(name, options.given[name]) for name in options.having(Role.GRANT)]
     try:
         described = grants if by_name else [(name, _described(name, value)) for name, value in grants]
-        code = _described_source(source, options.files or {}) if is_default else label or ""
+        code = _described_source(source, options) if is_default else label or ""
     except TypeError, BufferError:  # an object without weak references, or files that are not compared
         return options if is_default else changed(options, isolation="process")
-    label = _CompleteLabel(combined_label(code, described))
+    label = _CompleteLabel(BY_SOURCE * is_default + combined_label(code, described))
     return changed(options, isolation=None if is_default else "account", isolation_label=label)
 
 
-def _described_source(source: object, files: Mapping[str, bytes | str]) -> object:
-    """Return plain data that is equal only for the same source and files. Raises `TypeError`.
+def _described_source(source: object, options: Options) -> object:
+    """Return plain data that is equal only for the same source, files and environment. Raises `TypeError`.
 
-    A run can import its files. A program needs no description, because the node adds its CID.
+    A run can import its files, and its environment often has credentials. A program needs no
+    description, because the node adds its CID.
     """
+    files = options.files or {}
     if sum(map(len, files.values())) > _MAX_COMPARED_FILE_BYTES:
         raise TypeError
     contents = [source if isinstance(source, str) else "", *files.values()]
     encoded = (each.encode(errors="surrogatepass") if isinstance(each, str) else each for each in contents)
-    return list(files), [hashlib.blake2b(each).hexdigest() for each in encoded]
+    return (
+        list(files),
+        dict(options.env or {}),
+        bool(options.shell),
+        [hashlib.blake2b(each).hexdigest() for each in encoded],
+    )
 
 
 def _described(option: str, value: object) -> object:

@@ -8,8 +8,7 @@ Invariants:
 1. Every file and module that the worker still needs is opened and loaded first.
 2. The worker has a single thread when it restricts its files. Landlock applies to the calling thread and
    those that it creates later, so any other thread could still open everything that the node's user can.
-3. If the system lacks seccomp, it is skipped, and the node warns of that. Otherwise it is applied, or else
-   the guest does not run.
+3. Seccomp is applied, or else the guest does not run.
 4. Afterwards, no ctypes callback is created or freed: either would write to a page of code. Only a worker
    with `Task.loads_late` can still change its code.
 5. A worker can make system calls with paths only if Landlock confines it to its directories. If Landlock
@@ -20,11 +19,10 @@ from __future__ import annotations
 
 import contextlib
 import gc
-import logging
 import math
 import os
 import resource
-from functools import cache, partial
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
@@ -39,8 +37,6 @@ from wetware.wasm.system.linux_capabilities import forbid_new_privileges, read_c
 from wetware.wasm.system.system_calls import (
     MACHINE,
     build_seccomp_filter,
-    can_apply_seccomp,
-    has_seccomp,
     restrict_file_helper_system_calls,
     restrict_system_calls,
 )
@@ -52,8 +48,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.messages import Task
     from wetware.wasm.limits import Limits
 
-__all__ = ["MAX_REUSED_CPU_SECONDS", "confine", "max_worker_bytes", "missing_isolation_layers", "prepare"]
-__all__ += ["warn_of_missing_layer"]
+__all__ = ["MAX_REUSED_CPU_SECONDS", "confine", "max_worker_bytes", "prepare"]
 
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
 """The memory that a worker may use besides the guest's, for its interpreter and thread stacks."""
@@ -71,21 +66,6 @@ _MAX_PENDING_SIGNALS: Final = 64
 _CAP_DAC_OVERRIDE, _CAP_DAC_READ_SEARCH, _CAP_FOWNER = 1 << 1, 1 << 2, 1 << 3
 
 
-def missing_isolation_layers() -> list[str]:
-    """Return the names of the necessary isolation layers that this system lacks or refuses."""
-    return [] if can_apply_seccomp() else ["seccomp"]
-
-
-@cache
-def warn_of_missing_layer(name: str) -> None:
-    """Warn once that a guest runs without an isolation layer."""
-    logging.getLogger(__name__).warning(
-        "isolated programs are not fully confined, because this kernel lacks %s: code that escapes from "
-        "WebAssembly could act as this user; use a kernel with seccomp (see `ww doctor`)",
-        name,
-    )
-
-
 def max_worker_bytes(limits: Limits) -> int:
     """Return the maximum memory of a whole worker whose guest has these limits."""
     return _WORKER_OVERHEAD_BYTES + 2 * limits.memory
@@ -95,9 +75,8 @@ def prepare() -> None:
     """Compute what all workers have in common, so that those forked afterwards start faster."""
     if not has_good_landlock():
         import_module("wetware.wasm.isolation.file_helper")
-    if "seccomp" not in missing_isolation_layers():
-        for files, writable in ((False, False), (True, False), (True, True)):
-            build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
+    for files, writable in ((False, False), (True, False), (True, True)):
+        build_seccomp_filter(MACHINE, 0, files=files, writable=writable)
 
 
 def confine(
@@ -144,18 +123,16 @@ def confine(
     with _step("dropping its Linux capabilities"):
         _drop_capabilities(files=files, writable=writable)
     make_threads()
-    if has_seccomp():
-        with _step("applying seccomp"):
-            restrict_system_calls(
-                files=files, writable=writable, images=images, pagemap=pagemap, loads_code=task.loads_late
-            )
+    with _step("applying seccomp"):
+        restrict_system_calls(
+            files=files, writable=writable, images=images, pagemap=pagemap, loads_code=task.loads_late
+        )
     return helper_pid
 
 
 def _confine_file_helper(*, writable: bool) -> None:
     _drop_capabilities(files=True, writable=writable)
-    if has_seccomp():
-        restrict_file_helper_system_calls(writable=writable)
+    restrict_file_helper_system_calls(writable=writable)
 
 
 @contextlib.contextmanager
@@ -165,7 +142,8 @@ def _step(action: str) -> Iterator[None]:
     except OSError as error:
         raise LocalError(
             f"the program was not started, because its worker could not be confined: {action} failed "
-            f"({error}); check the restrictions of the container or service that runs the node"
+            f"({error}); check the restrictions of the container or service that runs the node, "
+            "or run trusted code without confinement, with WW_ISOLATION=shared"
         ) from error
 
 

@@ -33,7 +33,7 @@ from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
 from wetware.wasm.files.file_types import HELPER_LOST_STATUS
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
-from wetware.wasm.isolation.confinement import max_worker_bytes, warn_of_missing_layer
+from wetware.wasm.isolation.confinement import max_worker_bytes
 from wetware.wasm.isolation.deadline_thread import DeadlineThread
 from wetware.wasm.isolation.guest_stack import GuestStack
 from wetware.wasm.isolation.messages import MessageError, Stream, Task, decode_exit_report, encode_message
@@ -308,7 +308,7 @@ class IsolatedGuest:
         self._ended = ended
         self._call_later("start", START_TIMEOUT_SECONDS, self._start_clock)
 
-    def on_ready(self, cpu_ns: int, helper_pid: int, has_seccomp: bool) -> None:
+    def on_ready(self, cpu_ns: int, helper_pid: int) -> None:
         if self.is_ready:
             raise MessageError("the worker has reported twice that it is ready")
         self.is_ready = True
@@ -319,8 +319,6 @@ class IsolatedGuest:
             self._cpu_before += setup_ns
             self.charged -= setup_ns
             self._start_clock()
-        if not has_seccomp:
-            warn_of_missing_layer("seccomp")
 
     def _start_clock(self) -> None:
         if self.started.is_set():
@@ -359,7 +357,10 @@ class IsolatedGuest:
         if self.interpreter is None:
             return lambda: None
         if self.suspended:
-            raise LocalError("it is isolated, and its whole worker is stopped while it is paused; resume it")
+            raise LocalError(
+                "it is isolated, and its whole worker is stopped while it is paused: resume it, or start "
+                'trusted code with isolation="shared"'
+            )
         return ProcessStack if self._stack is None else await self._stack.fetch(pid, charge)
 
     def _enforce_deadline(self) -> None:

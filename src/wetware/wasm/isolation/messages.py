@@ -127,9 +127,8 @@ MAX_CONNECTIONS: Final = 256
 """The maximum number of a worker's network connections that are pending or open."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
-READY_REPORT: Final = struct.Struct("<QI?")
-"""The CPU time that a worker has used so far in nanoseconds, its file helper's pid or 0, and whether it has
-seccomp."""
+READY_REPORT: Final = struct.Struct("<QI")
+"""The CPU time that a worker has used so far in nanoseconds, and its file helper's pid or 0."""
 _HEADER: Final = struct.Struct("<BI")
 _MAX_TEXT_LENGTH: Final = 4096
 

@@ -58,7 +58,7 @@ class Listener(Protocol):
     Exactly one call of `ended`, `on_worker_disconnected` or `on_protocol_error` is made.
     """
 
-    def on_ready(self, cpu_ns: int, helper_pid: int, has_seccomp: bool) -> None:
+    def on_ready(self, cpu_ns: int, helper_pid: int) -> None:
         """Handle `READY`. Raises `MessageError`."""
 
     def on_total_memory(self, count: int) -> None:

@@ -51,7 +51,6 @@ from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 from wetware.wasm.system.file_rules import Directory
-from wetware.wasm.system.system_calls import has_seccomp
 
 if TYPE_CHECKING:
     import asyncio
@@ -551,7 +550,7 @@ def _run_task(engines: Engines, connection: socket.socket, lasting: _Lasting) ->
             if task.loads_late:
                 engines.prepare_late_loads()
             _confine_for(fiber, task, lasting, stack_socket, link)
-            report = messages.READY_REPORT.pack(time.process_time_ns(), lasting.helper_pid, has_seccomp())
+            report = messages.READY_REPORT.pack(time.process_time_ns(), lasting.helper_pid)
             link.send_in_full(messages.READY, report)
         if lasting.watch is not None:
             _set_up_watchdog(fiber, scheduler, link, lasting.watch)

@@ -27,6 +27,10 @@ _STATE_BY_PROC_LETTER: Final[dict[bytes, Literal["running", "parked"]]] = {
 _USAGE_FIELDS: Final = re.compile(rb"\n(VmRSS|RssAnon|VmSwap|VmPTE|Threads):\s*(\d+)")
 _KERNEL_BYTES_PER_THREAD: Final = 32 * 1024
 _MEASUREMENT_SECONDS: Final = 0.1
+_ROUNDS_PER_LOOK: Final = 10
+"""After so many rounds without CPU time, a worker's clock is read only once in so many."""
+_ROUNDS_PER_IDLE_SAMPLE: Final = 10 * _ROUNDS_PER_LOOK
+"""Even an idle worker can grow, if it has asked the kernel to fill huge pages."""
 
 
 class Worker:
@@ -47,7 +51,17 @@ class Worker:
 
     __slots__ = (
         *("_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
-        *("_measured_at", "_seen_cpu_ns", "code", "helper_pid", "number", "pid", "runs", "stacks"),
+        *(
+            "_idle_rounds",
+            "_measured_at",
+            "_seen_cpu_ns",
+            "code",
+            "helper_pid",
+            "number",
+            "pid",
+            "runs",
+            "stacks",
+        ),
     )
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
@@ -56,7 +70,7 @@ class Worker:
         self.connection = connection
         connection.settimeout(None)  # under a default timeout, even `MSG_DONTWAIT` would wait
         self.following: socket.socket | None = None
-        self.runs = self.held_bytes = self.charged_cpu_ns = self._seen_cpu_ns = 0
+        self.runs = self.held_bytes = self.charged_cpu_ns = self._seen_cpu_ns = self._idle_rounds = 0
         self._measured_at = 0.0
         self.code: WorkerCode | None = None
         self.stacks: StackClient | None = None
@@ -74,10 +88,18 @@ class Worker:
         except OSError as error:
             return not isinstance(error, BlockingIOError)
 
-    def has_run(self) -> bool:
-        """Return whether the worker has used CPU time since the last call. Otherwise it has not grown."""
+    def is_due(self) -> bool:
+        """Return whether the node's current round of samples must measure this worker.
+
+        Only the kernel's clock says that it is idle, because a compromised worker could claim that.
+        """
+        self._idle_rounds += 1
+        if self._idle_rounds > _ROUNDS_PER_LOOK and self._idle_rounds % _ROUNDS_PER_LOOK:
+            return False
         before, self._seen_cpu_ns = self._seen_cpu_ns, self.cpu_ns()
-        return before != self._seen_cpu_ns
+        if before != self._seen_cpu_ns:
+            self._idle_rounds = 0
+        return self._idle_rounds % _ROUNDS_PER_IDLE_SAMPLE == 0
 
     def cpu_ns(self) -> int:
         """Return the CPU time of the worker and its file helper in nanoseconds, or 0 if they are gone."""

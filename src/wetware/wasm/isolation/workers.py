@@ -7,8 +7,8 @@ Invariants:
 2. From the first isolated spawn on, `SPARE_WORKERS` workers are kept ready, or `standby` if that is more.
 3. The fork server starts with the first spawn. If it dies, so do its workers and their guests, and the next
    spawn starts a new server.
-4. Every `SAMPLE_INTERVAL_SECONDS`, the memory and CPU time of the guests are sampled whose workers have run.
-   Only the kernel's clock says so, because a compromised worker could claim to be idle.
+4. The memory and CPU time of a guest are sampled every `SAMPLE_INTERVAL_SECONDS`, and less often while its
+   worker is idle (`Worker.is_due`).
 5. If the system refuses seccomp, pidfds or signals, no guest starts. There is no fallback.
 """
 
@@ -27,7 +27,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.linux import memfd_create, pidfd_open, pidfd_send_signal
-from wetware.errors import LocalError
+from wetware.errors import NO_WORKERS, LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
 from wetware.wasm.isolation.fork_server_start import start_fork_server
@@ -126,7 +126,7 @@ class Workers:
                 async with asyncio.timeout(START_TIMEOUT_SECONDS):
                     await self._has_answered.wait()
         if self._refusal:
-            raise LocalError(self._refusal)
+            raise LocalError(self._refusal).with_code(NO_WORKERS)
 
     def make_room(self, *, may_reuse: bool) -> None:
         """Ensure that the node has the descriptors for another guest. Raises `LimitError`."""
@@ -340,7 +340,7 @@ class Workers:
 
     def _sample_usage(self) -> None:
         self._sample_timer = None
-        for guest in [guest for guest in self._running.values() if guest.worker and guest.worker.has_run()]:
+        for guest in [guest for guest in self._running.values() if guest.worker and guest.worker.is_due()]:
             over = self._charge_cpu(guest) or self._memory.charge_memory_growth(guest)
             if over is not None:
                 guest.end(over)

@@ -15,7 +15,7 @@ from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.versions import TooNewError
-from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
+from wetware.errors import NO_WORKERS, BrokenError, ClosedError, LimitError, RemoteError
 from wetware.work.core.records import Record, RecordKey
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ def classify_start_error(error: BaseException) -> StartError:
     """Classify an error that was raised before the program started."""
     from wetware.services.blobs.store import NoBlobError  # clients read these records, and need no blob store
 
-    if isinstance(error, RefusedError | TooNewError):
+    if isinstance(error, RefusedError | TooNewError) or getattr(error, "error_code", "") == NO_WORKERS:
         return StartError.REFUSED
     if isinstance(error, LimitError):
         # `run` checks the size of the files itself, and does so in the same way on every node.
