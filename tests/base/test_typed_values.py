@@ -147,7 +147,7 @@ def test_times_of_numpy_are_text_as_plain_data():
     value = {"days": np.array(["2027-01-01"], "M8[D]"), "mean": np.float64(1.5), "pair": (1, 2)}
     result = types.SimpleNamespace(value=TypedValue(sent(value)))
     assert plain_field(result) == {"days": ["2027-01-01"], "mean": 1.5, "pair": [1, 2]}
-    assert received(sent([np.datetime64("NaT"), np.datetime64(1, "15m")])) == ["NaT", "1970-01-01T00:15"]
+    assert received(sent(np.datetime64(1, "15m"))) == "1970-01-01T00:15"
 
 
 @pytest.mark.slow

@@ -213,8 +213,11 @@ asyncio.run(main())
 @pytest.mark.guarantee("process-isolation")
 @pytest.mark.slow
 def test_guest_does_not_run_if_the_kernel_refuses_seccomp():
-    reason = subprocess.check_output([sys.executable, "-c", REFUSED, "0"], text=True)
-    assert "was not started, because its worker could not be confined: applying seccomp failed" in reason
+    done = subprocess.run([sys.executable, "-c", REFUSED, "0"], capture_output=True, text=True, check=False)
+    assert (done.stdout, "cannot confine programs, because it lacks or forbids seccomp" in done.stderr) == (
+        "",
+        True,
+    )
 
 
 @pytest.mark.slow

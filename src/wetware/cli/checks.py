@@ -187,7 +187,8 @@ def _check_isolation() -> Outcome:
     except LocalError as error:  # the system refuses workers, and the error has the cause and the remedy
         if not is_shared_by_default():
             raise
-        return "missing", f"programs without a mode are not confined, and others do not start: {error}", ""
+        found = f"programs without a mode are not confined, and others do not start: {error}"
+        return "missing", found, "allow what the system refuses, and then unset WW_ISOLATION"
     if code:
         return "wrong", f"an empty program exited with {code} in an isolated process", ""
     if is_shared_by_default():
