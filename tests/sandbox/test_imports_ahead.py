@@ -94,7 +94,7 @@ name = next(tempfile._get_candidate_names())
         assert (there, len(drawn), counts, texts) == ({True}, 1, {1}, {"text"})
         assert [len(each) for each in fresh] == [5, 5, 5], "processes draw the same"
         async with node.interpreter(**needs) as python:
-            assert (await python.run(source)).value[:2] == [True, *drawn]
+            assert (await python.run(source)).value[:2] == (True, *drawn)
 
     @pytest.mark.slow
     @pytest.mark.parametrize("isolation", ["account", "shared"])

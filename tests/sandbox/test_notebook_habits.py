@@ -36,7 +36,7 @@ def run(node, python, request):
         ("x = 5\n%env A={x}\n%env A", "5", "A=5"),
         (
             "open('a.py', 'w').write('import sys; x = __name__, sys.argv[1]')\n%run a.py 1\nx",
-            ["__main__", "1"],
+            ("__main__", "1"),
             "",
         ),
     ],
@@ -126,7 +126,7 @@ async def test_data_folder_is_saved(node, python, files):
     await python.run("import os; os.chdir('/mnt/data')", files=files)
     async with node.interpreter(start=await python.save()) as resumed:
         result = await resumed.run("os.listdir('/'), os.listdir('/mnt/data')")
-    assert result.value == ([["mnt"], ["a"]] if files else [[], []])
+    assert result.value == ((["mnt"], ["a"]) if files else ([], []))
 
 
 @pytest.mark.parametrize("place", ["/mnt", "/mnt/data"])

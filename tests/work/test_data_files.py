@@ -75,7 +75,7 @@ async def test_files_from_a_queue_holder_are_never_imported(node, isolation):
     await jobs.use(IMPORT_IN_EVERY_WAY, files=files, isolation=isolation)
     await add_as_guest(node, jobs, source=ADD_CODE_OF_EVERY_KIND)
     done = (await results(jobs))["k"]
-    assert (done.stdout, done.value) == ("", [[], 1, 2, 3, "import sys; print('ran')"]), done.stderr
+    assert (done.stdout, done.value) == ("", ([], 1, 2, 3, "import sys; print('ran')")), done.stderr
 
 
 @pytest.mark.slow

@@ -85,7 +85,7 @@ async def test_job_can_use_only_the_durable_capabilities_it_was_granted(node):
     assert done.value == ("tea", ["ValueError", "AttributeError"]), done.stderr
     assert [item.key async for item in node.store.items()] == ["app/a/seen"]
     assert [job.key async for job in later.states()] == ["tea"]
-    assert (await node.functions.wait("tea")).value == [42, b"tea"]
+    assert (await node.functions.wait("tea")).value == (42, b"tea")
     assert "clear" not in exported(later).functions
     with pytest.raises(LocalError, match="prefix is unknown"):
         await first.use("1", capabilities={"state": Store(state.capability)})

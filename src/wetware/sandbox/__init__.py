@@ -8,7 +8,7 @@ of agents' sessions and of templates, up to the policy's.
 Requests. Each snippet is a *step*, which `step_runner.py` runs within `step_limits.py`. `guest_protocol.py`
 and `replies.py` encode the request and extract the reply, and `guest/snippets.py` is the other end.
 `old_guests.py` translates the fields into source and values, for interpreters without a version. Files and
-large bytes precede their request, raw (`uploads.py`). `typed_runs.py` applies the option `typed`. With
+large bytes precede their request, raw (`uploads.py`). `typed_runs.py` keeps the types of values. With
 `call_in`, and for tools, `call_places.py` moves each call of a host function to a thread or an event loop of
 its step, and `place_streams.py` closes its generators there.
 

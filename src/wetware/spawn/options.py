@@ -137,7 +137,7 @@ class Options(Values):
         None,
         role=Role.FOR_SOURCE | Role.AT_CREATION,
         kinds=_SOURCE,
-        check=checks.by_name("a mapping of names to plain data"),
+        check=checks.by_name("a mapping of names to values"),
         doc="Global variables to define, by name.",
         stored=_AS_GIVEN,
     )

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final, NoReturn, TypeVar, cast
 
 from wetware.base.typed_values import containers, scalars
 from wetware.base.typed_values.envelope import MAX_DEPTH, Packed
-from wetware.base.typed_values.nearest import nearest
 from wetware.base.typed_values.stand_ins import EnumMember, Record, Row, class_name, unset_keys
 from wetware.base.values.declared_fields import HintMismatchError, conversion_of, fields_set, sent_fields
 from wetware.base.values.plain_data import refusal_of, restore_key
@@ -70,7 +69,7 @@ def pack(value: object, declared: Declared | None = None) -> Packed:
             if (plain := to_plain(value, MAX_ARRAY_ITEMS, no_images, declared)) == value:
                 return Packed(plain)
         raise TypedValueError(_TOO_DEEP) from None
-    except HintMismatchError as error:
+    except (HintMismatchError, TypedValueError) as error:  # anew, without a frame for each level
         raise TypedValueError(str(error)) from None
     return Packed(plain, shape)
 
@@ -110,9 +109,15 @@ def _pack_column(values: Sequence[object], depth: int) -> _Column:
     return _pack_groups(parts, headers, depth + 1)
 
 
+def _nearest(value: object) -> object:
+    from wetware.base.typed_values.nearest import nearest  # most programs never need it
+
+    return nearest(value)
+
+
 def _replaced(value: object) -> tuple[None, object]:
     """Return what is sent in place of a value that cannot keep its type. It needs no header."""
-    return _refuse(value) if (found := nearest(value)) is value else (None, found)
+    return _refuse(value) if (found := _nearest(value)) is value else (None, found)
 
 
 def _mixed(indexes: Iterable[int], shapes: list[object]) -> object:
@@ -239,7 +244,7 @@ def _selected(value: object, declared: Declared | None = None) -> object:
         return value
     if isinstance(value, Enum | EnumMember) and declared.takes_as_record(value):
         return _selected(value.value, declared)  # its own `name` is not the record's
-    if _is_replaced(value) and (found := nearest(value)) is not value:
+    if _is_replaced(value) and (found := _nearest(value)) is not value:
         return _selected(found, declared)
     if isinstance(value, set | frozenset):
         return _like(value, _selected(list(value), declared))
@@ -259,6 +264,7 @@ def _selected(value: object, declared: Declared | None = None) -> object:
 def _is_replaced(value: object) -> bool:
     """Return whether a value that is no record may be sent as another type."""
     is_listed = type(value) in (list, dict, tuple, set, frozenset) or type(value) in containers.TYPES
+    is_listed |= scalars.full_name(type(value)).startswith(("numpy.", "pandas."))
     return not (is_listed or isinstance(value, Enum | EnumMember) or _fields_of_row(value) is not None)
 
 
@@ -292,7 +298,7 @@ def _like(original: object, parts: object, record: object = None) -> object:
     if type(parts) in SCALAR_TYPES:  # from a model's serializer
         return parts
     if _is_replaced(original):
-        original = nearest(original)
+        original = _nearest(original)
     if type(original) in (list, tuple, set, frozenset, dict):
         return cast("Callable[[object], object]", type(original))(parts)
     if type(original) in containers.TYPES and isinstance(parts, list | dict):
