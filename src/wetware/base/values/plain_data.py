@@ -70,6 +70,8 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
             return "".join(_encode_json(_hex_encode_large_ints(packed), 0)).encode()
     except RecursionError:
         raise LocalError("the data is nested too deeply, or contains itself") from None
+    except TypedValueError:
+        raise
     except ValueError as error:
         raise LocalError(f"the data cannot be sent: {error}") from None
 
@@ -89,7 +91,7 @@ def plain(value: object) -> object:
     A record becomes a dictionary, and an enum's member its value (`docs/reference/values.md`).
 
     Raises:
-        LocalError: the value has no plain form, such as a `DataFrame`.
+        TypedValueError: the value has no plain form, such as a `DataFrame`.
     """
     from wetware.base.values.plain_values import to_sendable
 
