@@ -173,7 +173,7 @@ async def test_job_with_a_settings_file_reads_it_and_starts_python(node):
     jobs = await node.jobs("q")
     await jobs.use("import subprocess\nsubprocess.call(['python', '-c', '']), open('/etc/pip.conf').read()")
     await add_as_guest(node, jobs, {".gitconfig": "", "etc/pip.conf": "data"})
-    assert (await results(jobs))["k"].value == [0, "data"]
+    assert (await results(jobs))["k"].value == (0, "data")
 
 
 @pytest.mark.slow
@@ -255,7 +255,7 @@ async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path
     )
     await add_as_guest(node, jobs, {f"{place}/{name}.py".lstrip("/"): "N = 2" for name in ("own", "x")})
     done = (await results(jobs))["k"]
-    assert done.value == [1, None], done.stderr
+    assert done.value == (1, None), done.stderr
 
 
 @pytest.mark.slow
