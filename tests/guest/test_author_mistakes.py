@@ -284,8 +284,8 @@ def test_missing_or_read_only_file_gets_a_hint(python, tmp_path):
         "hint: a guest sees only the files of granted directories: --dir HOST:GUEST gives it one"
     )
     assert python("open('/data/notes.txt', 'w')", "--dir", f"{tmp_path}:/data") == (
-        "hint: a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
-        "path leads out of it"
+        "hint: a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), the "
+        "host's modules in it stay read-only, and no path leads out of it"
     )
     assert python({"__main__.py": "open('notes.txt')", "notes.txt": "x"}) == (
         "hint: notes.txt is part of the program, and not in the current directory: open it with "

@@ -125,6 +125,28 @@ def test_worker_with_a_helper_can_use_only_its_grants(top, setup):
     assert [(top / name).read_text() for name in ("ro/file", "rw/sub/file")] == ["content", "xontent"]
 
 
+READING_HELPER = """
+import os, sys
+from wetware.wasm.files.confined_paths import open_beneath
+from wetware.wasm.isolation.confinement import _confine_file_helper, forbid_new_privileges
+folder = os.open(sys.argv[1], os.O_PATH)
+forbid_new_privileges()
+_confine_file_helper(writable=False)
+for name in "O_RDONLY", "O_WRONLY", "O_RDWR", "O_TRUNC", "O_CREAT":
+    try:
+        open_beneath(folder, b"file", getattr(os, name))
+    except OSError:
+        continue
+    print(name)
+"""
+
+
+@pytest.mark.guarantee("process-isolation")
+def test_helper_with_only_read_only_grants_cannot_open_for_writing(top):
+    command = [sys.executable, "-c", READING_HELPER, top / "ro"]
+    assert subprocess.check_output(command, text=True) == "O_RDONLY\n"
+
+
 @pytest.mark.skipif(not has_good_landlock(), reason="this kernel has no good Landlock")
 def test_worker_gets_no_helper_where_landlock_works(top):
     assert run_worker(top, "", setup="").stdout == ""

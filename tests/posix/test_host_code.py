@@ -1,7 +1,11 @@
 """A sandbox cannot change the code that its host imports."""
 
+import contextlib
+import os
 import sys
+from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 from isolated_node import IsolatedNode
@@ -29,7 +33,8 @@ def project(tmp_path, monkeypatch):
     (tmp_path / "link").symlink_to("real")
     (tmp_path / "hard").hardlink_to(tmp_path / "a/lib/module.py")
     entries = [str(tmp_path / name) for name in ("a/lib", "a/code.zip", "link", "a/later/lib")]
-    changed = SimpleNamespace(path=[*sys.path, *entries], prefix=str(tmp_path / "env"), pycache_prefix=None)
+    changed = SimpleNamespace(**vars(sys))
+    changed.path, changed.prefix = [*sys.path, *entries], str(tmp_path / "env")
     monkeypatch.setattr(host_code, "sys", changed)
     return tmp_path
 
@@ -85,6 +90,10 @@ async def test_modules_of_the_host_are_read_only_inside_a_writable_grant(project
         assert (await session.commands.run(["python", "-c", reading])).stderr == ""
         with pytest.raises(PermissionError, match="the host imports modules"):
             await session.files.write("/w/a/lib/module.py", "new")
+        assert (await session.run("pass")).stderr == ""
+        with pytest.raises(OSError, match="Read-only") as in_memory:
+            await session.files.write("/dev/new", "new")
+        assert not hasattr(in_memory.value, "__notes__")
     assert state(project) == before
 
 
@@ -127,6 +136,90 @@ def test_holder_of_a_volume_cannot_choose_a_folder_of_the_hosts_code(project):
     assert state(project) == before
     assert VolumeServer(project, ("a", "lib"), writable=False).open_directory("/v").host == project / "a/lib"
     assert VolumeServer(project, ("a", "library")).open_directory("/v").writable
+
+
+@pytest.fixture
+def script_folder(tmp_path, monkeypatch):
+    for folder in "html", "results", "tool", "myapp/uploads", "myapp/views", "__pycache__", "x.dist-info":
+        (tmp_path / folder).mkdir(parents=True)
+    for file in "tool.py", "myapp/__init__.py", "myapp/views.py":
+        (tmp_path / file).touch()
+    monkeypatch.syspath_prepend(tmp_path)
+    return tmp_path
+
+
+def created(grant, *names):
+    done = []
+    with sandbox_process(Dir(grant, "/w", writable=True)) as files:
+        for name in names:
+            with contextlib.suppress(FileError):
+                files.open(f"/w/{name}", CREATE, write=True).release()
+                done.append(name)
+    return done
+
+
+@pytest.mark.parametrize("name", ["html", "tool", "myapp", "myapp/views", "results", "myapp/uploads"])
+def test_only_a_folder_with_the_name_of_a_module_cannot_become_a_package(script_folder, name):
+    names = ["page.py", "__init__.py", "__init__.abi3.so", "__pycache__"]
+    assert created(script_folder / name, *names) == (
+        names if name in {"results", "myapp/uploads"} else names[:1]
+    )
+
+
+def test_imported_package_cannot_be_granted_for_writing(script_folder, monkeypatch):
+    monkeypatch.setitem(sys.modules, "myapp", SimpleNamespace(__path__=[str(script_folder / "myapp")]))
+    with pytest.raises(LocalError, match="cannot be writable"):
+        created(script_folder / "myapp")
+    assert created(script_folder / "myapp/uploads", "new.py") == ["new.py"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node_class", [IsolatedNode, NodeWithoutLandlock])
+async def test_entry_that_the_host_creates_later_is_protected(project, node_class):
+    async with node_class() as node, node.interpreter(dirs=[Dir(project, "/w", writable=True)]) as session:
+        assert (await session.run("import os; open('/w/hard2', 'w').close()")).ok
+        (project / "a/later").mkdir()
+        assert (await session.run("open('/w/a/later/other', 'w').close()")).ok
+        assert "PermissionError" in (await session.run("os.mkdir('/w/a/later/lib')")).stderr
+        (project / "a/later/lib").mkdir()
+        assert "PermissionError" in (await session.run("open('/w/a/later/lib/new.py', 'w')")).stderr
+
+
+def test_folder_is_recognized_under_a_second_name(project, monkeypatch):
+    aliases, lstat = {str(project / "out"): project / "a/lib", str(project / "real"): project / "a"}, os.lstat
+    same, above = (Dir(each, writable=True) for each in aliases)
+    host_code.sys.path.remove(str(project / "link"))
+    monkeypatch.setattr(
+        os, "lstat", lambda path, **rest: lstat(aliases.get(path, path), **rest)
+    )  # bind mounts
+    with pytest.raises(LocalError, match="cannot be writable"):
+        host_code.find_host_code([same])
+    assert str(project / "a/lib") in host_code.find_host_code([above])[0]
+
+
+def test_base_interpreter_is_protected_but_folders_below_it_can_be_granted(project):
+    (project / "usr/share").mkdir(parents=True)
+    (project / "python").symlink_to("own")
+    host_code.sys.base_prefix, host_code.sys.executable = str(project / "usr"), str(project / "python")
+    assert created(project, "usr/new", "own", "new") == ["new"]
+    assert created(project / "usr/share", "new") == ["new"]
+
+
+def test_volume_from_which_the_host_imports_has_only_plain_writable_folders(script_folder):
+    for inside in "", "html", "myapp/uploads", "__pycache__", "x.dist-info", "missing":
+        with pytest.raises(LocalError, match="ask the node's operator"):
+            VolumeServer(script_folder, Path(inside).parts).open_directory("/v")
+    assert created(VolumeServer(script_folder, ("results", "new")).open_directory("/v").host, "file") == [
+        "file"
+    ]
+
+
+def test_hard_links_are_searched_once(project, monkeypatch):
+    (project / "twin").hardlink_to(project / "own")
+    monkeypatch.setattr(os, "fwalk", walk := mock.Mock(wraps=os.fwalk))
+    assert created(project, "own", "twin", "own") == ["own", "twin", "own"]
+    tops = [call.args[0] for call in walk.call_args_list]
+    assert len(tops) == len(set(tops)) > 0
 
 
 def test_command_line_can_accept_the_risk(project):

@@ -129,8 +129,8 @@ class VolumeServer(Volume_Server):
         from wetware.wasm.runtime.wasi_setup import resolved_directory
 
         self._check_access()
-        if self._writable and self._subpath:
-            check_holder_may_write(resolved_directory(self._root, path, writable=True), self._subpath)
+        if self._writable:
+            check_holder_may_write(self._root, self._subpath)
         at = self._root
         for name in (".", *self._subpath):
             try:

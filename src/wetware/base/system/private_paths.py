@@ -38,6 +38,7 @@ __all__ = [
     "find_private",
     "keep_private",
     "mark_private",
+    "path_identities",
     "runtime_candidates",
     "scratch_folder",
 ]
@@ -166,14 +167,15 @@ def _private_paths() -> list[tuple[str, Path]]:
     return found + [("runtime directory (WW_RUNTIME)", path) for path in runtime_candidates()]
 
 
-def _identities(real: str, known: dict[str, list[object]]) -> list[object]:
+def path_identities(real: str, known: dict[str, list[object]]) -> list[object]:
     """Identify a path and then each of its parents: by inode, which a bind mount keeps, or else by name."""
     if real not in known:
         identity: object = real
         with contextlib.suppress(OSError):
             found = os.lstat(real)
             identity = found.st_dev, found.st_ino
-        known[real] = [identity, *(() if real == "/" else _identities(real.rpartition("/")[0] or "/", known))]
+        above = () if real == "/" else path_identities(real.rpartition("/")[0] or "/", known)
+        known[real] = [identity, *above]
     return known[real]
 
 
@@ -223,17 +225,17 @@ def check_grantable(directories: Iterable[Path]) -> None:
     """Raise `LocalError` if a directory contains a private path, even a missing one, or is inside one."""
     known: dict[str, list[object]] = {}
     resolved = [(each, trace_links(each)[0]) for each in directories]
-    grants = [(each, _identities(real, known)) for each, real in resolved]
+    grants = [(each, path_identities(real, known)) for each, real in resolved]
     for what, path in _private_paths():
         real, links = trace_links(path)
         for place in (real, *links):  # a program that replaced one of the links would redirect the node
-            private = _identities(place, known)
+            private = path_identities(place, known)
             for directory, granted in grants:
                 if granted[0] in private or private[0] in granted:
                     raise _exposure_error(directory, path, f"move the {what}")
     temporary, links = trace_links(_temporary_path())
     # Users have directories of their own in there, so of its content only our folders are refused.
-    above_scratch = [each for place in (temporary, *links) for each in _identities(place, known)]
+    above_scratch = [each for place in (temporary, *links) for each in path_identities(place, known)]
     for directory, real in resolved:
         if known[real][0] in above_scratch or f"/{_SCRATCH_PREFIX}" in real.removeprefix(temporary):
             raise _exposure_error(directory, f"its temporary files in {temporary}", "set TMPDIR")

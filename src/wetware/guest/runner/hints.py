@@ -132,13 +132,13 @@ _MISSING_FILE_HINTS: _HintByAudience = {
     "template": "a sandbox has none of your computer's files: to read one, upload the file first",
 }
 _READ_ONLY_HINTS: _HintByAudience = {
-    "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
-    "path leads out of it",
+    "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), the "
+    "host's modules in it stay read-only, and no path leads out of it",
     "cluster": "an uploaded directory is read-only: --volume VOLUME:GUEST:rw gives one to write to",
     **dict.fromkeys(
         ("python", "snippet"),
-        "a granted directory is read-only unless it is given as writable (Dir(…, writable=True)), and no "
-        "path leads out of it",
+        "a granted directory is read-only unless it is given as writable (Dir(…, writable=True)), the "
+        "host's modules in it stay read-only, and no path leads out of it",
     ),
     "agent": "a granted directory is read-only unless `ww mcp --dir HOST:GUEST:rw` grants it, and no path "
     "leads out of it",

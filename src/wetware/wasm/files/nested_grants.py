@@ -8,7 +8,8 @@ Invariants:
 3. A directory that is granted both ways is writable.
 4. A check that cannot be completed raises `OSError`, and so refuses the change.
 5. The host's code (`runtime/host_code.py`) is protected likewise. Where that is a file, a link or a path that
-   does not exist, its name is reserved in the deepest folder that exists.
+   does not exist, its name is reserved in the deepest folder that exists. If the host creates it later,
+   the next check protects it. The name `__init__.*` stands for all its suffixes.
 """
 
 from __future__ import annotations
@@ -62,15 +63,20 @@ def _ancestry(folder: int, until: Container[_Identity]) -> list[_Identity]:
 
 
 def _open_deepest_folder(path: str) -> tuple[int, str]:
-    """Open the deepest folder of a real path. Also return the next name, or "" if the path is that folder."""
-    name = ""
+    """Open the deepest folder of a real path. Also return the path one step further, if any, or ""."""
+    entry = ""
     while True:
         try:
-            return os.open(path or "/", os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW), name
+            return os.open(path or "/", os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW), entry
         except FileNotFoundError, NotADirectoryError, PermissionError:
             if not path:
                 raise
-            path, _, name = path.rpartition("/")
+            path, entry = path.rpartition("/")[0], path
+
+
+def _reserved_form(name: bytes) -> bytes:
+    name = name.lower()  # a file system may ignore the case
+    return b"__init__.*" if name.startswith(b"__init__.") else name
 
 
 def _skip_unreadable(error: OSError) -> None:
@@ -88,7 +94,8 @@ class NestedGrants:
     def __init__(self, directories: Sequence[OpenDirectory]) -> None:
         self._protected: dict[_Identity, Protection] = {}
         self._immovable: dict[_Identity, Protection] = {}
-        self._reserved: set[tuple[_Identity, bytes]] = set()  # in lower case: a file system may ignore it
+        self._reserved: set[tuple[_Identity, bytes]] = set()
+        self._awaited: dict[str, str] = {}  # the reserved entry of each path that is no folder yet
         self._trees: list[tuple[str, int | None, Protection]] = []  # each protected folder's path and start
         self._writable = {_identity(os.fstat(each.descriptor)) for each in directories if each.writable}
         for grant in (each for each in directories if self._writable and not each.writable):
@@ -116,17 +123,30 @@ class NestedGrants:
         self.protects_any = bool(self._immovable)
 
     def _protect_host_code(self, path: str) -> None:
-        folder, name = _open_deepest_folder(path)
+        folder, entry = _open_deepest_folder(path)
         try:
             chain = _ancestry(folder, ())
         finally:
             os.close(folder)
         self._immovable = dict.fromkeys(chain, Protection.HOST_CODE) | self._immovable
-        if name:
-            self._reserved.add((chain[0], os.fsencode(name).lower()))
+        self._awaited.pop(path, None)
+        if entry:
+            self._reserved.add((chain[0], _reserved_form(os.fsencode(entry.rpartition("/")[2]))))
+            self._awaited[path] = entry
         elif chain[0] not in self._protected:
             self._protected[chain[0]] = Protection.HOST_CODE
             self._trees.append((path, None, Protection.HOST_CODE))
+
+    def _protect_new_folders(self, folder: int) -> None:
+        for path, entry in list(self._awaited.items()):
+            try:  # the path is absolute, but without `dir_fd`, libc may use a call that workers lack
+                mode = os.lstat(entry, dir_fd=folder).st_mode
+            except FileNotFoundError, NotADirectoryError, PermissionError:
+                continue
+            if stat.S_ISDIR(mode):
+                self._protect_host_code(path)
+                self._grants.update(self._protected)
+                vars(self).pop("_linked_files", None)
 
     def protects_entry(self, folder: int, name: bytes, *, content: bool, place: bool) -> Protection | None:
         """Return why an entry of an open folder must not change, or else None. It need not exist.
@@ -139,7 +159,7 @@ class NestedGrants:
         """
         if protection := self._protects_folder(folder):
             return protection
-        if self._reserved and (_identity(os.fstat(folder)), name.lower()) in self._reserved:
+        if self._reserved and (_identity(os.fstat(folder)), _reserved_form(name)) in self._reserved:
             return Protection.HOST_CODE
         try:
             found = os.lstat(name, dir_fd=folder)
@@ -167,6 +187,7 @@ class NestedGrants:
             os.close(folder)
 
     def _protects_folder(self, folder: int) -> Protection | None:
+        self._protect_new_folders(folder)
         return self._protected.get(_ancestry(folder, self._grants)[-1])
 
     def _protects_inode(self, found: os.stat_result) -> Protection | None:

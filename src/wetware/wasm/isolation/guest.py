@@ -375,6 +375,8 @@ class IsolatedGuest:
         is_used = self.is_ready = worker.runs > 0
         self._cpu_before = (worker.charged_cpu_ns if is_used else worker.cpu_ns()) - self.program.spent_ns
         self._resident_before = self._measured_bytes = worker.held_bytes if is_used else worker.measure()[0]
+        if worker.counts_mapped_files and self._code is not None:  # its code and image are shared
+            self._resident_before += sum(os.fstat(each).st_size for each in self._code.descriptors)
         self._server = StreamServer(
             worker.connection, self.inputs, self.outputs, self, self.network, self.limits.output, self._calls
         )

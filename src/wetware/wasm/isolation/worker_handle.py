@@ -47,21 +47,13 @@ class Worker:
         runs: The number of runs that it has finished.
         held_bytes: Its memory after the last of them.
         charged_cpu_ns: Its CPU time after the last of them.
+        counts_mapped_files: Whether `measure` has had to include the pages of files, which are shared.
     """
 
     __slots__ = (
         *("_pidfd", "_status_path", "charged_cpu_ns", "connection", "following", "held_bytes"),
-        *(
-            "_idle_rounds",
-            "_measured_at",
-            "_seen_cpu_ns",
-            "code",
-            "helper_pid",
-            "number",
-            "pid",
-            "runs",
-            "stacks",
-        ),
+        *("_measured_at", "code", "helper_pid", "number", "pid", "runs", "stacks"),
+        *("_helper_cpu_ns", "_idle_rounds", "_seen_cpu_ns", "counts_mapped_files"),
     )
 
     def __init__(self, number: int, pid: int, connection: socket.socket, pidfd: int) -> None:
@@ -70,7 +62,9 @@ class Worker:
         self.connection = connection
         connection.settimeout(None)  # under a default timeout, even `MSG_DONTWAIT` would wait
         self.following: socket.socket | None = None
-        self.runs = self.held_bytes = self.charged_cpu_ns = self._seen_cpu_ns = self._idle_rounds = 0
+        self.runs = self.held_bytes = self.charged_cpu_ns = self._helper_cpu_ns = 0
+        self._seen_cpu_ns = self._idle_rounds = 0
+        self.counts_mapped_files = False
         self._measured_at = 0.0
         self.code: WorkerCode | None = None
         self.stacks: StackClient | None = None
@@ -102,8 +96,10 @@ class Worker:
         return self._idle_rounds % _ROUNDS_PER_IDLE_SAMPLE == 0
 
     def cpu_ns(self) -> int:
-        """Return the CPU time of the worker and its file helper in nanoseconds, or 0 if they are gone."""
-        return process_cpu_ns(self.pid) + process_cpu_ns(self.helper_pid)
+        """Return the CPU time in nanoseconds of the worker, unless it is gone, and of its file helper."""
+        # If the sum fell when the helper ends, the worker could spend that time again.
+        self._helper_cpu_ns = max(self._helper_cpu_ns, process_cpu_ns(self.helper_pid))
+        return process_cpu_ns(self.pid) + self._helper_cpu_ns
 
     def measure(self) -> tuple[int, int]:
         """Return the worker's memory in bytes and its number of threads, or zeros if it is gone.
@@ -121,7 +117,8 @@ class Worker:
             self.signal(signal.SIGKILL)
             return 0, 0
         threads = int(fields.get(b"Threads", 1))
-        resident = b"RssAnon" if b"RssAnon" in fields else b"VmRSS"  # gVisor has only the total
+        self.counts_mapped_files = b"RssAnon" not in fields  # gVisor has only the total
+        resident = b"VmRSS" if self.counts_mapped_files else b"RssAnon"
         kibibytes = sum(int(fields.get(name, 0)) for name in (resident, b"VmSwap", b"VmPTE"))
         return kibibytes * 1024 + threads * _KERNEL_BYTES_PER_THREAD, threads
 

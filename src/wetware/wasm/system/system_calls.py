@@ -290,6 +290,10 @@ def build_seccomp_filter(
         code += _compiler_rules(column)
     if sends_files:
         code += _if_any([_SENDMSG_SYSCALL[column]], _ALLOW)
+    if sends_files and not writable:  # no Landlock keeps such a helper from writing
+        changing = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
+        code += _if_any([_OPENAT_SYSCALL[column]], *_refuse_bits(2, changing), _ALLOW)
+        code += _if_any([_FILE_SYSCALLS["openat2"][column]], _REFUSE)  # its flags cannot be inspected
     if pagemap is not None:
         scan = _argument(1), *_if_any([_PAGEMAP_SCAN], _ALLOW)
         code += _if_any([_IOCTL_SYSCALL[column]], _argument(0), *_if_any([pagemap], *scan), _REFUSE)
