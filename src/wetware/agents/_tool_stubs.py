@@ -72,14 +72,14 @@ def define_variables(variables: dict[str, object], prefix: str, values: ModuleTy
 
 def _keeps_types() -> bool:
     """Return False in an interpreter before 0.6, whose code expects plain data."""
-    return hasattr(sys.modules.get("wetware.base.typed_values.nearest"), "with_packed_images")
+    return hasattr(sys.modules.get("wetware.base.typed_values.packing"), "with_packed_images")
 
 
 def _sent(args: tuple[object, ...], named: dict[str, object], values: ModuleType) -> list[object]:
     if not _keeps_types():
         return cast("list[object]", values.to_sendable([args, named], values.pack_image))
     from wetware.base.typed_values.calls import typed_call_data
-    from wetware.base.typed_values.nearest import with_packed_images
+    from wetware.base.typed_values.packing import with_packed_images
 
     return cast("list[object]", with_packed_images(lambda: typed_call_data(args, named)))
 

@@ -24,8 +24,7 @@ from wetware.agents.framework_tools import as_host_function
 from wetware.agents.tool_signatures import describe_tool, signature_text
 from wetware.base.guest_protocol.call_log import CallLog
 from wetware.base.steps import Steps, blocking
-from wetware.base.typed_values.nearest import with_packed_images
-from wetware.base.typed_values.packing import pack
+from wetware.base.typed_values.packing import pack, with_packed_images
 from wetware.base.values.plain_values import IMAGE_KEY, unpack_images
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallPlace

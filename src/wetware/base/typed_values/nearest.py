@@ -7,8 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from contextvars import ContextVar
-from typing import TYPE_CHECKING, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.typed_values.scalars import zone_key
 from wetware.base.values.declared_fields import conversion_of
@@ -18,9 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from decimal import Decimal
 
-__all__ = ["nearest", "with_packed_images"]
-
-_T = TypeVar("_T")
+__all__ = ["nearest"]
 
 _BUILT_IN: Final[Mapping[type, Callable[..., object]]] = {
     str: str.__str__,  # its own `__str__` may give another text
@@ -35,19 +32,9 @@ _BUILT_FROM_TEXT: Final = (
     ("pathlib", "PurePosixPath"),  # a `Path` names another file in the receiver
     ("uuid", "UUID"),
 )
-_PACKS_IMAGES: Final = ContextVar("packs_images", default=False)
 
 
-def with_packed_images(packing: Callable[[], _T]) -> _T:
-    """Call a function in which an image is replaced by the result of `pack_image`, and not by a PNG file."""
-    token = _PACKS_IMAGES.set(True)
-    try:
-        return packing()
-    finally:
-        _PACKS_IMAGES.reset(token)
-
-
-def nearest(value: object) -> object:
+def nearest(value: object, *, packs_images: bool) -> object:
     """Return the replacement of a value, or the value itself if it has none."""
     if (found := as_built_in(value)) is not value:
         return found
@@ -67,7 +54,7 @@ def nearest(value: object) -> object:
     own: type = type(value)
     is_array = is_instance_of(value, "numpy", "generic", "ndarray")
     if is_array or is_image(value) or conversion_of(own) in {"text", "url"}:
-        return to_sendable(value, pack_image) if _PACKS_IMAGES.get() else to_sendable(value)
+        return to_sendable(value, pack_image) if packs_images else to_sendable(value)
     return value
 
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     """The plain data of several values, and their shape."""
     _Splitter = Callable[[object], tuple[Header | None, object] | None]
 
-__all__ = ["RAW_ARRAY_BYTES", "SCALAR_TYPES", "pack", "with_raw_arrays"]
+__all__ = ["RAW_ARRAY_BYTES", "SCALAR_TYPES", "pack", "with_packed_images", "with_raw_arrays"]
 
 _T = TypeVar("_T")
 
@@ -46,6 +46,16 @@ RAW_ARRAY_BYTES: Final[ContextVar[int | None]] = ContextVar("raw_array_bytes", d
 """How many more bytes of arrays may be raw although they could be lists; None if all must become lists."""
 _MAX_OPTIONAL_RAW_BYTES: Final = 16 << 20
 """Beyond this total, an array is a list if it can be. Zeros take less space so, and their message may fit."""
+_PACKS_IMAGES: Final = ContextVar("packs_images", default=False)
+
+
+def with_packed_images(packing: Callable[[], _T]) -> _T:
+    """Call a function in which `pack` replaces an image by the result of `pack_image`, not by a PNG."""
+    token = _PACKS_IMAGES.set(True)
+    try:
+        return packing()
+    finally:
+        _PACKS_IMAGES.reset(token)
 
 
 def with_raw_arrays(packing: Callable[[], _T], optional_bytes: int = _MAX_OPTIONAL_RAW_BYTES) -> _T:
@@ -112,7 +122,7 @@ def _pack_column(values: Sequence[object], depth: int) -> _Column:
 def _nearest(value: object) -> object:
     from wetware.base.typed_values.nearest import nearest  # most programs never need it
 
-    return nearest(value)
+    return nearest(value, packs_images=_PACKS_IMAGES.get())
 
 
 def _replaced(value: object) -> tuple[None, object]:

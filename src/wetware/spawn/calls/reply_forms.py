@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias, TypeVar
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
-from wetware.base.typed_values.nearest import with_packed_images
-from wetware.base.typed_values.packing import SCALAR_TYPES, pack, with_raw_arrays
+from wetware.base.typed_values.packing import SCALAR_TYPES, pack, with_packed_images, with_raw_arrays
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import alternatives_of, class_of, declared_for, is_record
 from wetware.base.values.plain_steps import encode_or_copy
