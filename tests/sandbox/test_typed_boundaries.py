@@ -4,6 +4,7 @@ import copy
 import datetime as dt
 import json
 import pickle
+from dataclasses import replace
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -171,10 +172,31 @@ async def test_function_that_was_stored_plain_runs_plain_and_its_start_can_be_re
             await start(dt.date.max)
         while not (asks := (state := await functions.state("f")).asks):
             assert await functions.result("f", wait=0.05) is None, state
+        with pytest.raises(LocalError, match="takes only plain data"):  # and the function keeps waiting
+            await functions.answer(*asks, samples.tables())
         await functions.answer(*asks, (1,))
         assert (await functions.wait("f")).value == "['0001-01-01', '1', [1]]"
         for earlier in ({"typed": True}, {}):
             assert await functions.start("def f(): ...", name="g", **earlier, env={"A": "1"}) == "g"
+
+
+@pytest.mark.slow
+async def test_work_that_was_stored_plain_fails_for_a_value_without_a_plain_form(tmp_path, monkeypatch):
+    import numpy as np
+
+    async with kept_cluster(tmp_path) as cluster:
+        node = (await cluster.login("ada")).node
+        jobs, functions = await node.jobs("old"), node.functions
+        write, start = jobs._replace_config, functions._start
+        monkeypatch.setattr(jobs, "_replace_config", lambda old, new: write(old, replace(new, spec={})))
+        monkeypatch.setattr(functions, "_start", lambda new, *a, **k: start(replace(new, spec={}), *a, **k))
+        await jobs.use("item", max_attempts=1)
+        await jobs.add({"frame": samples.tables(), "times": np.array([1], "M8[D]"), "array": np.arange(2)})
+        await functions.start("def f(table): ...", samples.tables(), name="f")
+        failed = [await jobs.result(key, wait=300) for key in ("frame", "times")]
+        for result in (*failed, await functions.wait("f")):
+            assert "define its queue or function again" in str(result.reason), result
+        assert (await jobs.result("array", wait=300)).value == [0, 1]
 
 
 @pytest.mark.slow

@@ -21,7 +21,8 @@ from wetware.sandbox.core.losses import Loss, notice_of
 from wetware.sandbox.replies import Snippet
 from wetware.sandbox.result import replaced
 from wetware.sandbox.snapshots.saved import NameInUseError
-from wetware.sandbox.typed_runs import with_classes
+from wetware.sandbox.source_text import require_text
+from wetware.sandbox.typed_runs import typed_request, with_classes
 from wetware.spawn.options import Options, changed
 
 if TYPE_CHECKING:
@@ -284,10 +285,13 @@ class KeptBackend:
             if on_output is not None and (text := decoders[stream].decode(content)):
                 on_output(text)
 
+        fields, values = getattr(source, "fields", {"exit_code": True}), given.get("values")
+        require_text(source)
+        request = typed_request({"source": str(source), "values": values or {}}, by_default=not self._typed)
         result = await (await self.handle()).run(
-            Snippet(source, exit_code=True) if type(source) is str else source,
+            Snippet(request["source"], **fields),
             stdin=given.get("stdin", b""),
-            values=given.get("values"),
+            values=request["values"],
             files=given.get("files"),
             timeout=given.get("timeout"),
             on_output=on_output and pass_on,

@@ -12,7 +12,7 @@ from collections import deque
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.guest_protocol.turns import READ_ONLY_MARK
+from wetware.base.guest_protocol.turns import READ_ONLY_MARK, TYPED_EVERYWHERE
 from wetware.base.values.declared_fields import signature_of
 from wetware.base.zip_archive import zip_archive
 from wetware.durable_actors.handle import RESERVED_METHODS
@@ -116,7 +116,7 @@ async def build_program(kind: type, errors: Sequence[type], options: Options, gr
     modules = sorted(path.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for path in files)
     names = [[each.__module__, each.__name__] for each in classes]
     main = '__import__("wetware.guest.turns.program").guest.turns.program.main'
-    call = f"{main}({names!a}, {modules!a}, {sorted(grants)!a})\n"
+    call = f"{main}({names!a}, {modules!a}, {[TYPED_EVERYWHERE, *sorted(grants)]!a})\n"
     # A node that cannot preload them for an isolated process only logs that.
     imports = "".join(f"__import__({each!a})\n" for each in options.imports or ())
     files[MAIN_FILE_NAME] = files.get(MAIN_FILE_NAME, b"") + (imports + call).encode()

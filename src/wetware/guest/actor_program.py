@@ -76,7 +76,7 @@ class _Constructor:
     def configure(self, *, is_typed: bool, can_stop: bool) -> int:  # noqa: ARG002 - 0.5.0 sends it
         """Apply the creator's options, and return its secret."""
         THIS_ACTOR.is_typed = is_typed
-        RUNS_PLAIN[0] = not is_typed  # as a client of 0.5.0 can ask
+        RUNS_PLAIN[0] |= not is_typed  # as a client of 0.5.0 can ask
         THIS_ACTOR.gate = StopGate(self._stopped)
         THIS_ACTOR.secret = draw_secret()
         return THIS_ACTOR.secret

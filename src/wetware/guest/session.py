@@ -28,6 +28,8 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cast, overload
 
+from wetware.base.guest_protocol.snippet_request import PLAIN_VARIABLE
+from wetware.base.typed_values.calls import IS_PLAIN_PROGRAM
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.capnp.values import KeptStruct
@@ -217,6 +219,10 @@ class Host:
         if options.capabilities:
             held = {name: await resolve_granted_object(each) for name, each in options.capabilities.items()}
             options = changed(options, capabilities=held)
+        if IS_PLAIN_PROGRAM[0] and (
+            program[:2] == b"PK" if program else not options.cid
+        ):  # its own Python code
+            options = changed(options, env={**(options.env or {}), PLAIN_VARIABLE: "1"})
         request = new_spawn_request(options, self, output="null" if peer else "inherit", inherits=not peer)
         if peer:
             request.node = peer

@@ -174,8 +174,8 @@ class SnippetRunner:
             for name in request.get("old_switches", ()):  # see `sandbox/old_guests.py`
                 values.pop(name, None)
             self.module.__dict__.update(values)
-        if "typed_values" in request:
-            PENDING_VALUES.append(request["typed_values"])
+        if sealed := request.get("typed_values") or request.get("default_values"):
+            PENDING_VALUES.append(sealed)
         if "inline_figures" in request:
             self._inline_figures = True
             command_view.enable()

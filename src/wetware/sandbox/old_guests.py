@@ -15,9 +15,17 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.guest_protocol.snippet_request import OLD_SWITCHES, TYPED_SOURCE, TYPED_VARIABLE
+from wetware.base.guest_protocol.snippet_request import (
+    CALL_SOURCE,
+    CALL_VARIABLE,
+    OLD_SWITCHES,
+    TYPED_SOURCE,
+    TYPED_VARIABLE,
+)
 from wetware.base.typed_values.envelope import opened
 from wetware.sandbox.result import replaced
+from wetware.sandbox.result_values import has_buffers
+from wetware.sandbox.typed_runs import BY_DEFAULT
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -132,9 +140,18 @@ if not hasattr(getattr(sys.modules.get("wetware.guest.snippets"), "SnippetRunner
 """
 
 
-def without_types(request: Request) -> Request:
-    """Return the plain form of a typed request (`typed_runs.py`), for an interpreter before 0.4."""
+def without_types(request: Request, *, knows_types: bool) -> Request:
+    """Return a typed request (`typed_runs.py`) as the host of an interpreter before 0.6 has sent it.
+
+    One that `knows_types`, as since 0.4, got them with the option `typed`, and in a `call`.
+    """
     match request["source"] == TYPED_SOURCE and request.get("values", {}).get(TYPED_VARIABLE):
+        case [_, dict(sent)] if (knows_types and BY_DEFAULT not in sent) or has_buffers(opened(sent)):
+            pass
+        case [source, {"value": {**values}} as sent] if knows_types and source == CALL_SOURCE:
+            if isinstance(call := values.get(CALL_VARIABLE), list):  # the function's own calls are plain
+                sent = {**sent, "value": {CALL_VARIABLE: [*call[:-1], False]}}
+                return {**request, "values": {TYPED_VARIABLE: [source, sent]}}
         case [str(source), sent] if isinstance(values := opened(sent).plain, dict):
             return {**request, "source": source, "values": values}
     return request

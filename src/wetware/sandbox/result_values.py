@@ -25,13 +25,14 @@ if TYPE_CHECKING:
 
     from wetware.base.typed_values.envelope import Typed
 
-__all__ = ["LazyField", "TypedValue", "packed_field", "plain_field", "shown_field"]
+__all__ = ["LazyField", "TypedValue", "has_buffers", "packed_field", "plain_field", "shown_field"]
 __all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "refused_value", "unread_field", "unread_files"]
 
 _MAX_NOTE_LENGTH: Final = 300
 _MAX_BYTES_WITH_TIMES: Final = 16 << 20
 """Bounds the time for which building such a value holds up the node."""
 _FRAME_HEADERS: Final = (b'["pandas","frame"]', b'["pandas","series"]', b'["pandas","index"]')
+_BUFFER_HEADERS: Final = (*_FRAME_HEADERS, b"M8[", b"m8[")
 
 
 @dataclass
@@ -128,16 +129,23 @@ def packed_field(result: object, name: str = "value") -> Packed:
     return Packed(held)
 
 
+def has_buffers(packed: Packed, headers: Sequence[bytes] = _BUFFER_HEADERS) -> bool:
+    """Return whether a value's data is useless without its shape, as that of frames and numpy's times is."""
+    try:
+        shape = b"" if packed.shape is None else plain_data.encode(packed.shape)
+    except LocalError:  # a forged shape can be too deep
+        return True
+    return any(header in shape for header in headers)
+
+
 def plain_field(result: object, name: str = "value") -> object:
     """Return a field as plain data, or None if it has no such form."""
     packed = packed_field(result, name)
-    with suppress(LocalError):  # a forged shape can be too deep
-        shape = b"" if packed.shape is None else plain_data.encode(packed.shape)
-        if any(header in shape for header in _FRAME_HEADERS):
-            return None
-        if b"M8[" not in shape and b"m8[" not in shape:
-            return packed.plain
-        # The times of numpy travel as bytes.
+    if not has_buffers(packed):
+        return packed.plain
+    if has_buffers(packed, _FRAME_HEADERS):
+        return None
+    with suppress(LocalError):
         unpacker = Unpacker(has_libraries=False, memory_limit=_MAX_BYTES_WITH_TIMES)
         return to_sendable(finish(unpacker.unpacking(packed)))
     return None

@@ -7,10 +7,10 @@ passes it on, and an interpreter can tell it from the plain request of a client 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.snippet_request import TYPED_SOURCE, TYPED_VARIABLE
-from wetware.base.typed_values.envelope import is_envelope, opened
+from wetware.base.typed_values.envelope import KEY, is_envelope, opened
 from wetware.base.typed_values.packing import pack
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import TypedValue, unread_field
@@ -23,6 +23,10 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
 
 __all__ = ["real_source", "sealed_values", "typed_request", "typed_result", "with_classes"]
+__all__ += ["BY_DEFAULT"]
+
+BY_DEFAULT: Final = "$wetware.by_default"
+"""Marks the envelope of a request whose user has not passed `typed` (`old_guests.py`). Guests ignore it."""
 
 
 def sealed_values(values: Mapping[str, object] | None) -> object:
@@ -30,12 +34,14 @@ def sealed_values(values: Mapping[str, object] | None) -> object:
     return pack(dict(values)).sealed() if values else {}
 
 
-def typed_request(request: Request) -> Request:
+def typed_request(request: Request, *, by_default: bool = False) -> Request:
     """Return the typed form of a snippet's request."""
-    if request["source"] == "%restart":  # which the host runs itself
+    if request["source"] in ("%restart", TYPED_SOURCE):  # the host runs the former itself
         return request
-    values = {TYPED_VARIABLE: [request["source"], sealed_values(request.get("values"))]}
-    return {**request, "source": TYPED_SOURCE, "values": values}
+    sent = sealed_values(request.get("values"))
+    if by_default:
+        sent = {KEY: opened(sent).shape, "value": opened(sent).plain, BY_DEFAULT: True}
+    return {**request, "source": TYPED_SOURCE, "values": {TYPED_VARIABLE: [request["source"], sent]}}
 
 
 def real_source(request: Request) -> str:

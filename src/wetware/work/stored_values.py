@@ -14,6 +14,8 @@ from wetware.base.steps import Place, in_steps
 from wetware.base.typed_values.envelope import Packed, is_envelope, opened
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.uninterrupted import uninterrupted
+from wetware.errors import LocalError
+from wetware.sandbox.result_values import has_buffers
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -34,15 +36,23 @@ def stored_plain(stored: object) -> object:
 
 
 def for_program(stored: object, *, typed: bool) -> object:
-    """Return a stored value for the `values` of a run."""
-    return opened(stored) if typed else opened(stored).plain
+    """Return a stored value for the `values` of a run. Raises `LocalError` if that cannot take it."""
+    packed = opened(stored)
+    if typed:
+        return packed
+    if has_buffers(packed):
+        raise LocalError(
+            "this work was defined before 0.6 or has a program file, so it takes only plain data, and no "
+            "DataFrame or times of numpy: send lists, or define its queue or function again from source"
+        )
+    return packed.plain
 
 
 def for_function(arguments: Sequence[object], *, typed: bool) -> object:
     """Return a function's stored arguments. There can be very many, so a typed one opens them itself."""
     if typed:
         return Packed(list(arguments))
-    return [opened(each).plain if is_envelope(each) else each for each in arguments]
+    return [for_program(each, typed=False) if is_envelope(each) else each for each in arguments]
 
 
 async def stored_values(values: Sequence[object], guest_of: str | None) -> list[object]:

@@ -28,6 +28,7 @@ __all__ = [
     "MAX_TRACEBACK_LENGTH",
     "MAX_VALUE_BYTES",
     "OLD_SWITCHES",
+    "PLAIN_VARIABLE",
     "REFUSED_FOR_FILES",
     "REFUSED_FOR_MEMORY",
     "SNIPPET_FILENAME",
@@ -36,6 +37,7 @@ __all__ = [
     "TYPED_VARIABLE",
     "VERSION",
     "VERSION_WITHOUT_UPLOADS",
+    "VERSION_WITH_DEFAULT_TYPES",
     "Request",
     "UploadSizes",
     "decode",
@@ -45,9 +47,11 @@ __all__ = [
     "top_entry",
 ]
 
-VERSION: Final = 3
+VERSION: Final = 4
 """Stated in a process's first request, and in the reply to an action. Releases up to 0.2.0 state none.
 Version 2 has added `exit_code`, and version 3 `upload`."""
+VERSION_WITH_DEFAULT_TYPES: Final = 4
+"""The first version whose snippets have been typed by default."""
 VERSION_WITHOUT_UPLOADS: Final = 2
 """The version of the interpreters that format 12 has saved."""
 FILE_HEADER: Final = struct.Struct(">IQ")
@@ -65,6 +69,8 @@ MAX_TRACEBACK_LENGTH: Final = 50_000
 """The maximum number of characters in the traceback of a reply."""
 JOB_VARIABLE: Final = "WW_FAIL_ON_UNSTARTED_CALLS"
 """Set to "1" in the environment of a Python job, which never sees it (`guest/unstarted.py`)."""
+PLAIN_VARIABLE: Final = "WW_PLAIN_CALLS"
+"""Set to "1" for a program that was stored before 0.6, which never sees it (`work/stored_spec.py`)."""
 FILES_VARIABLE: Final = "WW_NAMES_OF_FILES"
 """Lists the entries of `/` and `/tmp` that a run's `files` will create, one per line, so that the node can
 choose its memory image (`wasm/python/import_inputs.py`). The run never sees it."""
@@ -106,6 +112,7 @@ class Request(TypedDict, total=False):
     stdin: bytes
     values: Mapping[str, object]
     typed_values: object  # in a session's first request: its `values` with their shape
+    default_values: object  # the same, under a name that an interpreter before 0.6 ignores
     files: Mapping[str, bytes]
     upload: UploadSizes  # without an action, it has no reply, and a refusal ends the process
     uploaded: Sequence[str]  # the names of the files in the preceding upload
@@ -116,6 +123,7 @@ class Request(TypedDict, total=False):
     survive_exit: bool  # `SystemExit` ends only the snippet; in a first request, this applies to all
     exit_code: bool  # likewise: a survived `SystemExit` is no exception, but gives the snippet its exit code
     keep_modules: bool  # in a first request: changed modules are not imported again
+    has_default_types: bool  # only among a host's modes: this host has begun the session
     from_template: bool  # in a first request: an operator's template has chosen the packages and grants
     script: bool  # these three are described in `guest/script.py`
     may_await: bool

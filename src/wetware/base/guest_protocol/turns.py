@@ -17,11 +17,14 @@ __all__ = [
     "OWN_CLASS_GRANT",
     "READ_ONLY_MARK",
     "SHOW_METHOD",
+    "TYPED_EVERYWHERE",
     "checked_key",
 ]
 
 OWN_CLASS_GRANT: Final = "_own_class"
 """The name of the capability through which a turn reaches the other keys of its class."""
+TYPED_EVERYWHERE: Final = "*"
+"""Among the typed grants of a class that was registered since 0.6. A node of 0.5.0 takes it for a name."""
 READ_ONLY_MARK: Final = "_is_read_only"
 """The attribute that `keyed.read_only` sets on a method."""
 EVENTS_METHOD: Final = "events"

@@ -20,10 +20,12 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.unpacking import Unpacker
 
 __all__ = ["COMPONENT_REFUSAL", "RUNS_PLAIN", "decode_call", "encode_typed_call", "explained", "take_shape"]
-__all__ += ["typed_call_data", "unpacking_arguments"]
+__all__ += ["IS_PLAIN_PROGRAM", "typed_call_data", "unpacking_arguments"]
 
 RUNS_PLAIN: Final = [False]
 """In a guest, whether its code expects plain data, because a version before 0.6 has stored or sent it."""
+IS_PLAIN_PROGRAM: Final = [False]
+"""Whether that code is a stored program file, or its child, and not a snippet."""
 COMPONENT_REFUSAL: Final = "with `typed`, a component takes only plain data: use lists and dicts"
 """A component's reply to a call with a shape. Callers recognize it, so it must never change."""
 _REFUSALS: Final = frozenset(

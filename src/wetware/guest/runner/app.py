@@ -175,7 +175,12 @@ import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND  # noqa: E402
-from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE  # noqa: E402
+from wetware.base.guest_protocol.snippet_request import (  # noqa: E402
+    FILES_VARIABLE,
+    JOB_VARIABLE,
+    PLAIN_VARIABLE,
+)
+from wetware.base.typed_values.calls import IS_PLAIN_PROGRAM, RUNS_PLAIN  # noqa: E402
 from wetware.guest import attempt, host, job, loop, threads, unstarted  # noqa: E402
 from wetware.guest.processes import import_order, pool_size, python_command, signals, spawning  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
@@ -437,6 +442,9 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             return _run_to_outcome(partial(python_command.main, SNAPSHOT_IMPORTER, _loaded_programs[0]))
         preload.reset_per_process_state()
         sys.argv = arguments
+        if environment and (PLAIN_VARIABLE, "1") in environment:
+            environment.remove((PLAIN_VARIABLE, "1"))
+            RUNS_PLAIN[0] = IS_PLAIN_PROGRAM[0] = True
         if environment and (JOB_VARIABLE, "1") in environment:
             environment.remove((JOB_VARIABLE, "1"))
             unstarted.watch_work()

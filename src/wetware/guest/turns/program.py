@@ -19,9 +19,15 @@ import importlib
 import reprlib
 from typing import TYPE_CHECKING, Final, NamedTuple, NoReturn, cast
 
-from wetware.base.guest_protocol.turns import MAX_STATE_BYTES, OWN_CLASS_GRANT, SHOW_METHOD
+from wetware.base.guest_protocol.turns import MAX_STATE_BYTES, OWN_CLASS_GRANT, SHOW_METHOD, TYPED_EVERYWHERE
 from wetware.base.steps import finish
-from wetware.base.typed_values.calls import RUNS_PLAIN, encode_typed_call, take_shape, unpacking_arguments
+from wetware.base.typed_values.calls import (
+    IS_PLAIN_PROGRAM,
+    RUNS_PLAIN,
+    encode_typed_call,
+    take_shape,
+    unpacking_arguments,
+)
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
 from wetware.guest import attempt
@@ -282,12 +288,12 @@ def main(classes: list[list[str]], modules: list[str], typed_grants: list[str]) 
     Args:
         classes: The module and the name of the actor's class, and then of each listed exception.
         modules: The application's modules.
-        typed_grants: The names of the capabilities whose calls keep their types.
+        typed_grants: The names of the capabilities whose calls keep their types, or `TYPED_EVERYWHERE`.
     """
+    RUNS_PLAIN[0] = IS_PLAIN_PROGRAM[0] = TYPED_EVERYWHERE not in typed_grants
     kind, *errors = [getattr(importlib.import_module(module), name) for module, name in classes]
     for module in modules:
         importlib.import_module(module)
-    RUNS_PLAIN[0] = True
     TYPED_GRANTS.update([OWN_CLASS_GRANT, *typed_grants])
     refuse_discarded_calls()
     attempt.watch()

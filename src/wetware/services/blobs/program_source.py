@@ -61,6 +61,11 @@ class ProgramSource(BytecodeCache_Server, BlobSource_Server):
         self._program: ProgramPieces | None = None
         self.cid = Cid.of(content)
 
+    @property
+    def content(self) -> bytes:
+        """The program."""
+        return self._content
+
     async def put(self, *, bytecode: Any, context: Any) -> Any:
         raise NotImplementedError
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 
+from wetware.base.typed_values.calls import IS_PLAIN_PROGRAM
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.capstore_capnp import VersionedStore, VersionedStore_State
@@ -107,6 +108,8 @@ class Store:
             raise LocalError("`typed` and `errors` apply only to a Python object: leave out the class")
         found = (await self.capability.get(id=name)).cap
         if kind is None or kind is Proxy:
+            if typed is None and IS_PLAIN_PROGRAM[0]:  # 0.5.0 kept its decimals, which must not become text
+                typed = True
             return Proxy(hook_of(found), typed=typed, errors=errors)
         return found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
 

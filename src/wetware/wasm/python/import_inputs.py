@@ -11,7 +11,12 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.guest_protocol.job_protocol import JOB_INFO_VARIABLE
-from wetware.base.guest_protocol.snippet_request import FILES_VARIABLE, JOB_VARIABLE, top_entry
+from wetware.base.guest_protocol.snippet_request import (
+    FILES_VARIABLE,
+    JOB_VARIABLE,
+    PLAIN_VARIABLE,
+    top_entry,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -71,7 +76,9 @@ class ImportInputs(NamedTuple):
         """Like `match`, for a sandbox's first process."""
         directories = [each.guest for each in wasi.directories]
         variables = dict(wasi.environment)
-        if variables.get(JOB_VARIABLE) == "1":  # the guest keeps these two out of `os.environ`
+        if variables.get(PLAIN_VARIABLE) == "1":  # the guest keeps these three out of `os.environ`
+            del variables[PLAIN_VARIABLE]
+        if variables.get(JOB_VARIABLE) == "1":
             del variables[JOB_VARIABLE]
             variables.pop(JOB_INFO_VARIABLE, None)
         if (files := variables.pop(FILES_VARIABLE, None)) and self.would_find(files.split("\n")):

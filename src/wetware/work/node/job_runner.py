@@ -78,7 +78,7 @@ from wetware.work.node.repeatable_calls import job_claim
 from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import PackedResult, pack, pack_result
-from wetware.work.stored_spec import read_stored_spec
+from wetware.work.stored_spec import is_python_program, program_environment, read_stored_spec
 from wetware.work.stored_values import for_program
 from wetware.work.trace_links import task_span
 
@@ -550,7 +550,8 @@ async def _run(
         source=use.source,
     )
     info = {"queue": place.name, "key": place.key, "attempt": attempt.number, "max_attempts": use.tries}
-    env = {**(options.env or {}), JOB_INFO_VARIABLE: json.dumps(info)}
+    env = program_environment(options, is_python=is_python_program(use.source, use.suffix))
+    env[JOB_INFO_VARIABLE] = json.dumps(info)
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
         env[JOB_VARIABLE] = "1"
     item = for_program(item, typed=bool(options.typed))

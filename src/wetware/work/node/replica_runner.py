@@ -65,7 +65,7 @@ from wetware.work.node.run_record import RunRecord
 from wetware.work.node.running_replica import RunningReplica
 from wetware.work.node.task_runner import TaskRunner
 from wetware.work.placement import describe_needed_node
-from wetware.work.stored_spec import read_stored_spec
+from wetware.work.stored_spec import is_python_program, program_environment, read_stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -394,7 +394,8 @@ class ReplicaRunner(TaskRunner[Replica]):
             "WW_COPY": str(replica_of(place.key_as_int)),
             "WW_FENCE": str(run),
         }
-        options = changed(options, name=version.name, env={**(options.env or {}), **numbers}, detached=True)
+        env = program_environment(options, is_python=is_python_program(program.content))
+        options = changed(options, name=version.name, env=env | numbers, detached=True)
         process = await node.spawn_with(
             program, changed(options, stdout="capture", stderr="capture"), "process"
         )
