@@ -6,6 +6,7 @@ import json
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
+from memory_cluster import SLEEP
 from versions import (
     LOOPBACK,
     PREVIOUS_RELEASE,
@@ -202,10 +203,12 @@ def test_function_has_the_same_code_version_in_both_releases(envs, options, tmp_
 
 
 @pytest.mark.parametrize("granted", ["shop=cluster/shop", "state=store:app/"])
-def test_old_client_that_repeats_a_current_deployment_makes_no_new_version(envs, granted, tmp_path):
-    (program := tmp_path / "idle.py").write_text("import time; time.sleep(600)")
+def test_old_client_that_repeats_a_current_deployment_updates_only_python(envs, granted, tmp_path):
+    (tmp_path / "module.wat").write_bytes(SLEEP)
+    (tmp_path / "script.py").write_text("import time; time.sleep(600)")  # whose calls become plain
     with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data"):
-        for env in reversed(envs):
-            ww(env, "service", "run", "idle", "--capability", granted, program)
-        [listed] = json.loads(ww(envs[1], "service", "ls", "--json"))["services"]
-    assert listed["version"] == 1
+        for program in tmp_path / "module.wat", tmp_path / "script.py":
+            for env in reversed(envs):
+                ww(env, "service", "run", program.stem, "--capability", granted, program)
+        listed = json.loads(ww(envs[1], "service", "ls", "--json"))["services"]
+    assert {each["name"]: each["version"] for each in listed} == {"module": 1, "script": 2}

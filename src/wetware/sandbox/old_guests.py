@@ -148,10 +148,11 @@ def without_types(request: Request, *, knows_types: bool) -> Request:
     match request["source"] == TYPED_SOURCE and request.get("values", {}).get(TYPED_VARIABLE):
         case [_, dict(sent)] if (knows_types and BY_DEFAULT not in sent) or has_buffers(opened(sent)):
             pass
-        case [source, {"value": {**values}} as sent] if knows_types and source == CALL_SOURCE:
-            if isinstance(call := values.get(CALL_VARIABLE), list):  # the function's own calls are plain
-                sent = {**sent, "value": {CALL_VARIABLE: [*call[:-1], False]}}
-                return {**request, "values": {TYPED_VARIABLE: [source, sent]}}
+        case [source, dict(envelope)] if knows_types and source == CALL_SOURCE:
+            held = opened(envelope).plain
+            if isinstance(held, dict) and isinstance(call := held.get(CALL_VARIABLE), list):
+                with_plain_calls = {**envelope, "value": {CALL_VARIABLE: [*call[:-1], False]}}
+                return {**request, "values": {TYPED_VARIABLE: [source, with_plain_calls]}}
         case [str(source), sent] if isinstance(values := opened(sent).plain, dict):
             return {**request, "source": source, "values": values}
     return request
