@@ -173,7 +173,9 @@ async def test_number_of_cached_programs_is_bounded(programs, monkeypatch):
     monkeypatch.setattr(package_programs, "MAX_PROGRAMS_PER_ACCOUNT", 2)
     monkeypatch.setattr(packages, "MAX_CACHED_PROGRAMS", 2)
     of_account = [await programs.get(name) for name in "abcd"]
-    of_user = [await packages.program_with_packages([], [f"bounded_{name}"]) for name in "abcd"]
+    of_user = [
+        await packages.program_with_packages([], [f"bounded_{name}"], isolation="shared") for name in "abcd"
+    ]
     assert sum(map(os.path.exists, of_account)) == sum(map(os.path.exists, of_user)) == 2
 
 

@@ -228,6 +228,7 @@ async def test_process_and_session_capabilities_are_never_handed_off_and_break_w
 
 def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_handoff():
     import wetware.kv.server  # noqa: F401 - has the leases
+    from wetware.agents.tools import _ToolServer  # an exported object
     from wetware.host.exports import ExportServer
     from wetware.work.node.grants import _GrantedStore  # an exported object
 
@@ -241,7 +242,7 @@ def test_only_the_built_in_servers_for_channels_and_exported_objects_allow_hando
         if kind.__module__.startswith("wetware.") and not kind.__module__.startswith(generic)
         if _class_allows_handoff(kind)
     }
-    kinds = type(exported(print)), _GrantedStore, type(new_channel()), ExportServer
+    kinds = type(exported(print)), _GrantedStore, _ToolServer, type(new_channel()), ExportServer
     assert allowed == {kind.__module__ for kind in kinds}
 
 
