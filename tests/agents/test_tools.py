@@ -153,6 +153,8 @@ again, _ = await double(parcel)
 [again.weight, day.year, again.speed.name]"""
     async with interpreter(node, {"double": double, "rows": lambda: (yield 1)}) as python:
         assert (await python.run(source)).value == [Decimal("0.40"), 2030, "EXPRESS"]
+        assert "wetware.plain(value)" in (await python.run("import json; json.dumps(parcel)")).stderr
+        assert "wetware.plain" in tools_with(double).signatures()[0]
         assert "has run, but its result cannot be returned" in (await python.run("rows()")).stderr
 
 
@@ -263,6 +265,24 @@ async def test_tool_of_a_framework_is_described_and_checked(framework):
     assert await call(tool, "a", count=3) == "aaa"
     with pytest.raises(TypeError, match="keyword argument 'times'"):
         await call(tool, "a", times=3)
+
+
+async def test_declared_inputs_are_checked_if_their_function_has_no_hints():
+    class Delete:  # as in smolagents
+        def __init__(self):
+            self.inputs = {"dry_run": {"type": "boolean", "nullable": True}}
+            self.inputs["count"] = {"type": "integer", "nullable": True}
+
+        def forward(self, dry_run=True, count=1):
+            return [dry_run, count]
+
+        def __call__(self, *args, **named):
+            return self.forward(*args, **named)
+
+    assert await call(Delete(), False, None) == [False, None]
+    for wrong in {"dry_run": None}, {"dry_run": "no"}, {"count": "3"}:
+        with pytest.raises(TypeError, match="must be"):
+            await call(Delete(), **wrong)
 
 
 @pytest.mark.slow

@@ -185,6 +185,23 @@ queue.put_nowait(note(1))"""
 
 
 @pytest.mark.slow
+async def test_check_holds_after_a_failed_await_and_through_threads(node):
+    async with node.interpreter(capabilities=GUARDS) as python:
+        await python.run(
+            PRELUDE + "import gc; gc.disable(); from concurrent.futures import ThreadPoolExecutor"
+        )
+        assert not (await python.run("await allowed()")).ok
+        for source in "allowed('ada')", "kept = [allowed(user) for user in 'ab']":
+            assert "never started" in (await python.run(source)).error.message
+        for source in (
+            "kept = await asyncio.to_thread(allowed, 'ada')",
+            "[*ThreadPoolExecutor().map(allowed, 'ab')]",
+        ):
+            assert "given to a thread or an executor" in (await python.run(source)).error.message
+        assert "never started" in (await python.run("kept = await asyncio.to_thread(own)")).error.message
+
+
+@pytest.mark.slow
 async def test_program_fails_at_its_end_but_a_subprocess_only_warns(node, tmp_path):
     (program := tmp_path / "guest.py").write_text(PRELUDE + "own()")
     result = await node.run(program)

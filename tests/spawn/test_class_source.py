@@ -1,5 +1,6 @@
 """What is sent of an actor's modules. The reduced files run in a Python process of their own."""
 
+import builtins
 import importlib
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import pytest
 
 from wetware import LocalError
 from wetware.sandbox.function_source import source_of
+from wetware.spawn.calls.typed import convert_value
 from wetware.spawn.sent_source.class_source import files_for_classes
 
 
@@ -273,3 +275,11 @@ def test_what_only_a_newer_python_has_is_refused_with_both_versions(reduce, line
 def test_lazy_import_that_fails_is_refused(reduce):
     with pytest.raises(LocalError, match=r"lazy import fails .*shop_missing"):
         reduce("lazy import shop_missing\nclass Room:\n def show(self): shop_missing.go()")
+
+
+@NEWER_PYTHON
+def test_parameter_that_declares_a_frozendict_gets_one():
+    frozen = builtins.frozendict
+    assert type(convert_value({"tea": 3}, frozen[str, int], "rates")) is frozen
+    with pytest.raises(TypeError, match="rates must be int"):
+        convert_value({"tea": "3"}, frozen[str, int], "rates")

@@ -13,7 +13,7 @@ import typing
 from contextlib import contextmanager
 from functools import partial, wraps
 from traceback import walk_tb
-from typing import TYPE_CHECKING, Protocol, TypeGuard, cast
+from typing import TYPE_CHECKING, Final, Protocol, TypeGuard, cast
 
 from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.base.values.declared_fields import (
@@ -41,6 +41,16 @@ if TYPE_CHECKING:
 
 
 __all__ = ["as_host_function", "is_langchain_tool"]
+
+_INPUT_TYPES: Final = {
+    "string": str,
+    "integer": int,
+    "number": float,
+    "boolean": bool,
+    "array": list,
+    "object": dict,
+}
+"""The hints for the `inputs` of a tool of smolagents whose function has none."""
 
 
 class _LangChainTool(Protocol):
@@ -73,11 +83,13 @@ def as_host_function(name: str, tool: object) -> tuple[_Function, bool]:
             f"the tool {name!r} is a {type(tool).__name__}: give a function, or a framework's tool"
         )
     if hasattr(inner := inspect.unwrap(tool), "inputs") and hasattr(inner, "forward"):
-        return _from_smolagents(tool, inner.forward), is_shielded
+        return _from_smolagents(tool, inner.forward, inner.inputs), is_shielded
     return partial(tool), is_shielded  # which needs no signature, and keeps the one that it has
 
 
-def _from_smolagents(tool: _Function, forward: _Function) -> _Function:
+def _from_smolagents(
+    tool: _Function, forward: _Function, inputs: Mapping[str, Mapping[str, object]]
+) -> _Function:
     if "self" in signature_of(forward).parameters:  # from the decorator `tool`, which only pretends it
         forward = getattr(forward, "__wrapped__", forward)
 
@@ -89,6 +101,15 @@ def _from_smolagents(tool: _Function, forward: _Function) -> _Function:
             return tool(**{first.name: args[0]})
         return tool(*args, **named)
 
+    declaring = declaring_function(forward)
+    hints, resolved = written_hints(declaring), hints_of(declaring)
+    for name, schema in inputs.items():
+        kind = resolved.get(name) if name in hints else _INPUT_TYPES.get(str(schema.get("type")))
+        if kind is not None:
+            # `nullable` also marks each input with a default, and None must not turn off a flag.
+            is_optional = schema.get("nullable") and name not in hints and kind is not bool
+            hints[name] = typing.Optional[kind] if is_optional else kind  # noqa: UP045 - it is a value
+    call.__annotations__ = hints
     return call
 
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import inspect
 import re
+from contextlib import suppress
 from typing import Any, Final
 
 from wetware.agents.framework_tools import as_host_function, is_langchain_tool
-from wetware.spawn.calls.typed import signature_and_hints
+from wetware.base.values.declared_fields import conversion_of, mentions
+from wetware.spawn.calls.typed import result_hint_of, signature_and_hints
 
 __all__ = ["describe_tool", "signature_text"]
 
@@ -20,6 +22,7 @@ _JSON_TYPES: Final = {
     "object": "dict",
     "null": "None",
 }
+_RECORDS_NOTE: Final = "(A record has its fields as attributes and keys. For JSON, use wetware.plain(value).)"
 _EMPTY: Final = inspect.Parameter.empty
 
 
@@ -46,7 +49,17 @@ def describe_tool(name: str, tool: Any) -> str:
     documentation = getattr(inner, "description", None) or getattr(inner, "func", inner).__doc__ or ""
     documentation = "" if callable(documentation) else documentation  # a proxy has any attribute
     summary = " ".join(str(documentation).strip().partition("\n\n")[0].split())
+    if _returns_records(as_host_function(name, tool)[0]):
+        summary = f"{summary} {_RECORDS_NOTE}".lstrip()
     return f"{signature_text(name, tool)}: {summary}" if summary else signature_text(name, tool)
+
+
+def _returns_records(function: object) -> bool:
+    with suppress(Exception):  # a hint can be any object
+        return mentions(
+            result_hint_of(function).hint, lambda kind: conversion_of(kind) in {"model", "dataclass"}
+        )
+    return False
 
 
 def _format_hint(hint: object) -> object:

@@ -54,6 +54,7 @@ _GUNICORN_PATTERN = re.compile(r"(^|/)gunicorn/")
 _THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY_PATTERN = re.compile(r"^the capability (\w+) is null")
 _UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|coroutine' object")
+_NOT_JSON_PATTERN = re.compile("Object of type (Record|EnumMember|Decimal|date|datetime|UUID) is not JSON")
 _NOT_A_TASK_PATTERN = re.compile("awaitable is required|coroutine was expected|can't be awaited|unhashable")
 _NOT_GRANTED_ERROR_NAME = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMP_DIR_MESSAGE = "No usable temporary directory"
@@ -670,6 +671,12 @@ def _result_as_task_hint(error: BaseException, _files: Collection[str]) -> str |
     )
 
 
+def _json_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    if isinstance(error, TypeError) and _NOT_JSON_PATTERN.match(str(error)):
+        return "import wetware, and first convert the value with wetware.plain(value)"
+    return None
+
+
 def _newer_python_hint(error: BaseException, _files: Collection[str]) -> str | None:
     if isinstance(error, SyntaxError):
         is_lazy = (error.text or "").lstrip().startswith(("lazy import ", "lazy from "))
@@ -722,4 +729,5 @@ _HINT_FUNCTIONS: tuple[Callable[[BaseException, Collection[str]], str | None], .
     _result_as_task_hint,
     _missing_await_hint,
     _newer_python_hint,
+    _json_hint,
 )
