@@ -53,3 +53,24 @@ def test_hand_optimized_encoding_of_a_session_snippet_is_accepted_by_the_general
     content = snippet_request.encode_persistent_request(source, "<snippet 2>")
     expected = {"source": source, "name": "<snippet 2>", "stdin": b"", "values": {}, "files": {}}
     assert plain_data.decode(content) == snippet_request.decode(content.decode()) == expected
+
+
+@pytest.mark.parametrize("source", ["", 'print("é")\n', "\ud800\0\\", '",{}]},"source":"'])
+@pytest.mark.parametrize("names", [[], ["f", '","', "]}"]])
+def test_typed_request_without_values_is_the_same_for_both_decoders(source, names):
+    typed = {"source": snippet_request.TYPED_SOURCE, "values": {snippet_request.TYPED_VARIABLE: [source, {}]}}
+    for content, fields in (
+        (snippet_request.encode_typed(source, name='"n"'), {"name": '"n"', "files": {}}),
+        (
+            snippet_request.encode_typed(source, token=TOKEN, capabilities=names),
+            {**USUAL, "token": TOKEN, "capabilities": names},
+        ),
+    ):
+        assert plain_data.decode(content) == {**fields, **typed}
+        assert snippet_request.decode(content.decode()) == {
+            **fields,
+            "source": source,
+            "values": {},
+            "is_typed": True,
+        }
+        assert snippet_request.decode(content.decode()[:-1] + ',"more":1}') is None

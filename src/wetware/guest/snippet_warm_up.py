@@ -59,13 +59,15 @@ def _run_script(source: str) -> None:
 def _run(source: str, values: dict[str, object], *flags: str) -> None:
     """Run a warm-up snippet against a fake host, because there is no real one at build time."""
     token = "0" * 32
-    if not flags:
+    if values:
         first = {"token": token, **snippet_request.default_fields(), "source": snippet_request.TYPED_SOURCE}
         first["values"] = {snippet_request.TYPED_VARIABLE: [source, values]}
         content = plain_data.encode({**first, "capabilities": ["tool"], "version": snippet_request.VERSION})
-    else:
+    elif flags:
         content = snippet_request.encode(token, source, [], flags)
-    snippet_request.decode(snippet_request.encode_persistent_request(source, token).decode())
+    else:
+        content = snippet_request.encode_typed(source, token=token, capabilities=["tool"])
+    snippet_request.decode(snippet_request.encode_typed(source, name=token).decode())
     imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
     main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)
     fakes = {

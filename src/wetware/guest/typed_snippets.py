@@ -22,11 +22,15 @@ def open_request(request: Request, variables: dict[str, object]) -> None:
     """Give a typed request its real source, and define its variables. Raises `TypedValueError`."""
     if "action" in request or not request["source"]:  # the host's own
         return
-    RUNS_PLAIN[0] = request["source"] != TYPED_SOURCE and "script" not in request
+    RUNS_PLAIN[0] = (
+        request["source"] != TYPED_SOURCE and "script" not in request and "is_typed" not in request
+    )
     if request["source"] == TYPED_SOURCE:
         source, sent = cast("dict[str, tuple[str, object]]", request["values"]).pop(TYPED_VARIABLE)
         request["source"] = source
         PENDING_VALUES.append(sent)
+    elif not PENDING_VALUES:
+        return
     try:
         for sent in PENDING_VALUES:
             variables.update(cast("dict[str, object]", received(opened(sent))))

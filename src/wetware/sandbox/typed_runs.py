@@ -23,10 +23,11 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
 
 __all__ = ["real_source", "sealed_values", "typed_request", "typed_result", "with_classes"]
-__all__ += ["BY_DEFAULT"]
+__all__ += ["BY_DEFAULT", "source_without_values"]
 
 BY_DEFAULT: Final = "$wetware.by_default"
 """Marks the envelope of a request whose user has not passed `typed` (`old_guests.py`). Guests ignore it."""
+_NOTHING_BY_DEFAULT: Final = {KEY: None, "value": {}, BY_DEFAULT: True}
 
 
 def sealed_values(values: Mapping[str, object] | None) -> object:
@@ -38,10 +39,22 @@ def typed_request(request: Request, *, by_default: bool = False) -> Request:
     """Return the typed form of a snippet's request."""
     if request["source"] in ("%restart", TYPED_SOURCE):  # the host runs the former itself
         return request
-    sent = sealed_values(request.get("values"))
-    if by_default:
-        sent = {KEY: opened(sent).shape, "value": opened(sent).plain, BY_DEFAULT: True}
+    if not (values := request.get("values")):
+        sent: object = _NOTHING_BY_DEFAULT if by_default else {}
+    elif by_default:
+        packed = pack(dict(values))
+        sent = {KEY: packed.shape, "value": packed.plain, BY_DEFAULT: True}
+    else:
+        sent = sealed_values(values)
     return {**request, "source": TYPED_SOURCE, "values": {TYPED_VARIABLE: [request["source"], sent]}}
+
+
+def source_without_values(request: Request) -> str | None:
+    """Return the real source of a typed request that has no values, or else None."""
+    match request["source"] == TYPED_SOURCE and request.get("values", {}).get(TYPED_VARIABLE):
+        case [str(source), sent] if sent in ({}, _NOTHING_BY_DEFAULT):
+            return source
+    return None
 
 
 def real_source(request: Request) -> str:

@@ -44,6 +44,7 @@ __all__ = [
     "default_fields",
     "encode",
     "encode_persistent_request",
+    "encode_typed",
     "top_entry",
 ]
 
@@ -117,6 +118,7 @@ class Request(TypedDict, total=False):
     upload: UploadSizes  # without an action, it has no reply, and a refusal ends the process
     uploaded: Sequence[str]  # the names of the files in the preceding upload
     old_switches: Sequence[str]  # the `values` that are only for a guest without a version
+    is_typed: bool  # only from `decode`, which has already replaced `TYPED_SOURCE`
     quiet: bool  # the traceback is only in the reply
     step_environment: Mapping[str, str]  # variables that end with the snippet
     inline_figures: bool  # from now on, finish figures, log calls, and see the files as commands do
@@ -177,6 +179,53 @@ _SOURCE_OFFSET: Final = _TOKEN_END_OFFSET + len(_REQUEST_SEPARATOR)
 _PERSISTENT_REQUEST_PREFIX: Final = '{"source":"'
 _PERSISTENT_REQUEST_SEPARATOR: Final = ',"name":"'
 _PERSISTENT_REQUEST_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
+_TYPED_PREFIX: Final = f'{{"values":{{"{TYPED_VARIABLE}":["'
+_TYPED_SEPARATOR: Final = f',{{}}]}},"source":{encode_basestring_ascii(TYPED_SOURCE)},"files":{{}},'
+"""The text around the real source of a typed request without values."""
+_TYPED_NAME: Final = '"name":"'
+_TYPED_RUN_FIELDS: Final = {
+    name: each for name, each in _DEFAULT_FIELDS.items() if name not in ("values", "files")
+}
+_TYPED_RUN: Final = '",' + plain_data.encode(_TYPED_RUN_FIELDS)[1:].decode().removesuffix("]}")
+"""The text between the token of such a single run and the names in "capabilities"."""
+
+
+def encode_typed(source: str, *, name: str = "", token: str = "", capabilities: Sequence[str] = ()) -> bytes:
+    """Encode a typed request without values: a session's has a `name`, and a single run's a `token`."""
+    quote = encode_basestring_ascii
+    rest = (
+        f'"token":"{token}{_TYPED_RUN}{",".join(map(quote, capabilities))}]'
+        if token
+        else f'"name":{quote(name)}'
+    )
+    return f"{_TYPED_PREFIX}{quote(source)[1:]}{_TYPED_SEPARATOR}{rest}}}".encode()
+
+
+def _decode_typed(content: str) -> dict[str, Any] | None:
+    source, end = scanstring(content, len(_TYPED_PREFIX))
+    if not content.startswith(_TYPED_SEPARATOR, end):
+        return None
+    end += len(_TYPED_SEPARATOR)
+    if content.startswith(_TYPED_NAME, end):
+        name, end = scanstring(content, end + len(_TYPED_NAME))
+        request = {"source": source, "name": name, "values": {}, "files": {}, "is_typed": True}
+        return request if content[end:] == "}" else None
+    start = end + len('"token":"')
+    if not content.startswith(_TYPED_RUN, start + _TOKEN_LENGTH):
+        return None
+    names, end = _decode_names(content, start + _TOKEN_LENGTH + len(_TYPED_RUN))
+    token = content[start : start + _TOKEN_LENGTH]
+    request = {"token": token, "source": source, **_DEFAULT_FIELDS, "capabilities": names, "is_typed": True}
+    return request if content[end:] == "]}" else None
+
+
+def _decode_names(content: str, end: int) -> tuple[list[str], int]:
+    names = []
+    while content.startswith('"', end):
+        name, end = scanstring(content, end + 1)
+        names.append(name)
+        end += content.startswith(",", end)
+    return names, end
 
 
 def encode_persistent_request(source: str, name: str) -> bytes:
@@ -207,6 +256,8 @@ def encode(token: str, source: str, capabilities: Sequence[str] = (), flags: Col
 
 def decode(content: str) -> dict[str, Any] | None:
     """Decode a request that this module has encoded. Return None if it has a different format."""
+    if content.startswith(_TYPED_PREFIX):
+        return _decode_typed(content)
     if content.endswith(_PERSISTENT_REQUEST_SUFFIX):
         return _decode_persistent_request(content)
     if not content.startswith(_REQUEST_SEPARATOR, _TOKEN_END_OFFSET):
@@ -214,12 +265,7 @@ def decode(content: str) -> dict[str, Any] | None:
     source, end = scanstring(content, _SOURCE_OFFSET)
     if not content.startswith(_REQUEST_SUFFIX, end):
         return None
-    end += len(_REQUEST_SUFFIX)
-    names = []
-    while content.startswith('"', end):
-        name, end = scanstring(content, end + 1)
-        names.append(name)
-        end += content.startswith(",", end)
+    names, end = _decode_names(content, end + len(_REQUEST_SUFFIX))
     if (flags := _ENDINGS.get(content[end:])) is None:
         return None
     token = content[_TOKEN_OFFSET:_TOKEN_END_OFFSET]
