@@ -136,10 +136,10 @@ async def test_interpreter_without_uploads_gets_text_and_refuses_what_would_end_
     monkeypatch.setattr(snippet_request, "VERSION_WITHOUT_UPLOADS", snippet_request.VERSION)
     monkeypatch.setattr(uploads, "_MAX_FILE_TEXT_BYTES", 5 * MIB)
     async with node.interpreter(files={"in/a": DATA}) as python:
-        assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == [
+        assert (await python.run(DIGEST_OF_FILE + ", len(v)", values={"v": DATA})).value == (
             DIGEST,
             len(DATA),
-        ]
+        )
         assert not python.guest.takes_uploads
         with pytest.raises(LimitError, match=r"use `files\.write`"):
             await python.run("", files={"b": b"\xff" * 3 * MIB})

@@ -209,6 +209,6 @@ def test_old_client_that_repeats_a_current_deployment_updates_only_python(envs, 
     with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data"):
         for program in tmp_path / "module.wat", tmp_path / "script.py":
             for env in reversed(envs):
-                ww(env, "service", "run", program.stem, "--capability", granted, program)
+                ww(env, "service", "run", program.stem, "--isolated", "--capability", granted, program)
         listed = json.loads(ww(envs[1], "service", "ls", "--json"))["services"]
     assert {each["name"]: each["version"] for each in listed} == {"module": 1, "script": 2}

@@ -24,6 +24,10 @@ def before():
     return checkout_or_skip(PREVIOUS_RELEASE)
 
 
+UPGRADE_STEP = 'next(numbers)").value == [4, 9]', 'next(numbers)").value == (4, 9)'
+"""The one change that the changelog asks of these programs: a tuple no longer arrives as a list."""
+
+
 @pytest.fixture
 def run(before, tmp_path):
     """Run a command in the checkout with the current `ww` and `python`, and return its output."""
@@ -66,7 +70,8 @@ def test_programs_documented_in_the_previous_release_still_run(before, run, bloc
         current = documented_programs(ROOT)
         found = [block for block in found if block not in current or "examples/" in block[1]]
     for language, code in found:
-        run(*([sys.executable, "-W", "error"] if language == "python" else ["sh", "-eu"]), "-c", code)
+        upgraded = code.replace(*UPGRADE_STEP)
+        run(*([sys.executable, "-W", "error"] if language == "python" else ["sh", "-eu"]), "-c", upgraded)
 
 
 @pytest.mark.parametrize(

@@ -205,10 +205,11 @@ def test_native_code_cached_by_another_version_is_recompiled(stored):
     env = environment(ROOT, stored, WW_CACHE=str(stored / "cache"))
     hello = ROOT / "examples" / "hello.wat"
     assert ww(env, "run", hello) == "hello, world\n"
-    [made] = {*cache.glob("*.cwasm")} - {stub}
-    made.write_bytes(stub.read_bytes())
+    assert (made := {*cache.glob("*.cwasm")} - {stub})
+    for each in made:
+        each.write_bytes(stub.read_bytes())
     assert ww(env, "run", hello) == "hello, world\n"
-    assert made.stat().st_size > stub.stat().st_size
+    assert all(each.stat().st_size > stub.stat().st_size for each in made)
 
 
 def test_old_wire_messages_are_read(written, expected):

@@ -6016,6 +6016,14 @@ func (s SpawnRequest) SetLogPipes(v bool) {
 	capnp.Struct(s).SetBit(74, v)
 }
 
+func (s SpawnRequest) Shared() bool {
+	return capnp.Struct(s).Bit(75)
+}
+
+func (s SpawnRequest) SetShared(v bool) {
+	capnp.Struct(s).SetBit(75, v)
+}
+
 // SpawnRequest_List is a list of SpawnRequest.
 type SpawnRequest_List = capnp.StructList[SpawnRequest]
 
