@@ -91,6 +91,17 @@ async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_de
 
 
 @pytest.mark.slow
+async def test_signals_that_stop_a_service_end_neither_the_fork_server_nor_a_worker(node):
+    process = await running(node, SLEEPING)
+    worker, server = process.fiber.worker.pid, workers_of(node)._server
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGTERM:
+        os.kill(server._helper.process.pid, number)
+        os.kill(worker, number)
+    os.kill(worker, signal.SIGABRT)  # only the fork server can report this, and only if it is the cause
+    assert await process.monitor() == Trapped("its worker was ended by SIGABRT")
+
+
+@pytest.mark.slow
 async def test_fork_server_is_restarted_after_it_dies(node):
     process = await running(node, SLEEPING)
     os.kill(workers_of(node)._server._helper.process.pid, signal.SIGKILL)

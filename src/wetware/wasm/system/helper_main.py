@@ -42,6 +42,9 @@ def _main() -> None:
         CHOSEN.extend(EngineLibrary(*each) for each in libraries)
         if sys.platform == "linux":
             die_with_parent(node)
+            # systemd signals all processes of a service at once, but the node needs its helpers to drain.
+            for number in signal.SIGHUP, signal.SIGINT, signal.SIGTERM:
+                signal.signal(number, signal.SIG_IGN)
         getattr(import_module(module), function)()
     except (ModuleNotFoundError, PermissionError) as error:  # unlike a shortage, these will not pass
         sys.stderr.write(f"{error}: install wetware with its dependencies, where this user can read it\n")

@@ -5,7 +5,8 @@ Invariants:
 1. A helper imports only from the installation. The embedding program's folders, `sitecustomize` and `.pth`
    files have no effect on it: a sandbox may have written to the first, and the others can start threads.
 2. It gets only listed environment variables, because the others may contain secrets.
-3. The kernel kills it when this process ends, even if a forked child still holds its sockets.
+3. The kernel kills it when this process ends, even if a forked child still holds its sockets. It and its
+   children ignore the signals that ask a service to stop.
 4. It uses the same wasmtime library as this process.
 
 Tests: `tests/wasm/test_helper_process.py`.
