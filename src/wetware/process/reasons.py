@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DEADLINE",
+    "FILE_HELPER_LOST",
+    "FORK_SERVER_LOST",
     "NODE_CPU",
     "RESTART",
     "ExitReason",
@@ -49,6 +51,7 @@ __all__ = [
     "amount",
     "deadline_reached",
     "is_deadline",
+    "is_worker_lost",
     "with_backtrace",
 ]
 
@@ -339,6 +342,20 @@ class Trapped(_Reason):
 
     def _fields(self) -> dict[str, object]:
         return {"message": self.message} | ({"backtrace": [*self.backtrace]} if self.backtrace else {})
+
+
+FORK_SERVER_LOST: Final = Trapped("its worker was lost because the fork server exited")
+FILE_HELPER_LOST: Final = Trapped(
+    "the helper process that opens its files has ended; start the program again"
+)
+
+
+def is_worker_lost(reason: object) -> bool:
+    """Return whether a process has ended because its worker or a helper was killed, as by the OOM killer.
+
+    A hostile guest can cause that, so whoever repeats its work must bound the attempts.
+    """
+    return reason in (FORK_SERVER_LOST, FILE_HELPER_LOST, Trapped("its worker was ended by SIGKILL"))
 
 
 def _printable(text: str) -> str:

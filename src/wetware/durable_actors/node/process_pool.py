@@ -91,6 +91,10 @@ class ProcessPool:
         try:
             outcome = await self._run_in(await self._start_process(), turn)
             return outcome._replace(awaited=outcome.awaited.after_rerun())
+        except WornOutError as error:  # the call itself may be what kills its workers
+            return failure(
+                f"the call has changed nothing, because its process has failed ({error})", "RuntimeError"
+            )
         except LimitError as error:  # the first run may have had effects, so this must not pass for a refusal
             return failure(
                 f"the call has changed nothing, because no process can start: {error}", "RuntimeError"

@@ -29,7 +29,7 @@ from wetware.durable_actors.granted import ActorGrant, DurableCalls, GrantedActo
 from wetware.durable_actors.node.attempt import Attempt
 from wetware.durable_actors.wire import check_method, read_reply
 from wetware.errors import BrokenError, LocalError, WetwareError
-from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped
+from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped, is_worker_lost
 from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
 from wetware.work.core.call_keys import CallKeys
@@ -55,7 +55,7 @@ _LIFETIME_LIMITS: Final = frozenset({"cpu", DEADLINE, "memory", "output"})
 
 
 class WornOutError(BrokenError):
-    """A process has reached a limit to which earlier turns have contributed."""
+    """A process has reached a limit to which earlier turns have contributed, or has lost its worker."""
 
 
 class Turn(NamedTuple):
@@ -218,7 +218,9 @@ class TurnProcess:
         cause: object = error
         if self.ended.done():
             cause = None if self.ended.cancelled() or self.ended.exception() else self.ended.result()
-            if isinstance(cause, Limit) and cause.which in _LIFETIME_LIMITS and was_used:
+            if is_worker_lost(cause) or (
+                isinstance(cause, Limit) and cause.which in _LIFETIME_LIMITS and was_used
+            ):
                 raise WornOutError(str(cause))
             if not isinstance(cause, Exited | Limit | Trapped):
                 raise BrokenError(f"the process of the call has ended ({cause or error})")

@@ -29,7 +29,14 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from wetware.base.system.cpus import usable_cpus
 from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
-from wetware.process.reasons import ExitReason, Limit, Trapped, deadline_reached
+from wetware.process.reasons import (
+    FILE_HELPER_LOST,
+    FORK_SERVER_LOST,
+    ExitReason,
+    Limit,
+    Trapped,
+    deadline_reached,
+)
 from wetware.wasm.files.file_types import HELPER_LOST_STATUS
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.channel_socket import ChannelSocket
@@ -777,13 +784,13 @@ def _describe_stream(stream: Input | Output, files: list[int] | None) -> Stream:
 def _crash_reason(status: int | None, limits: Limits) -> ExitReason:
     """Return the exit reason for a worker that died without being killed by the node."""
     if status is None:
-        return Trapped("its worker was lost because the fork server exited")
+        return FORK_SERVER_LOST
     if status == -signal.SIGXCPU:
         return Limit("cpu", None, limits.cpu)
     if status == -signal.SIGALRM and limits.deadline is not None:
         return deadline_reached(limits.deadline)
     if status == HELPER_LOST_STATUS:
-        return Trapped("the helper process that opens its files has ended; start the program again")
+        return FILE_HELPER_LOST
     if status < 0:
         name = signal.Signals(-status).name if -status in set(signal.Signals) else f"signal {-status}"
         return Trapped(f"its worker was ended by {name}")

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.system.linux import memfd_create, pidfd_open, pidfd_send_signal
 from wetware.errors import NO_WORKERS, LocalError
-from wetware.process.reasons import ExitReason, Trapped
+from wetware.process.reasons import FORK_SERVER_LOST, ExitReason, Trapped
 from wetware.wasm.isolation.dedicated_workers import DedicatedWorkers
 from wetware.wasm.isolation.fork_server_start import start_fork_server
 from wetware.wasm.isolation.guest import START_TIMEOUT_SECONDS, IsolatedGuest
@@ -320,7 +320,7 @@ class Workers:
         for guest in list(self._running.values()):
             guest.on_worker_exited(None)
         if failed:
-            self._fail_waiting_guests("the fork server exited before it started a worker")
+            self._fail_waiting_guests(FORK_SERVER_LOST.message)
 
     def _on_guest_ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         self._running.pop(guest.number, None)

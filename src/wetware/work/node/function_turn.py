@@ -30,7 +30,7 @@ from wetware.base.values.plain_steps import decoding
 from wetware.errors import BrokenError, ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES
 from wetware.kv.named_blobs import RELEASE_DELAY_SECONDS
-from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
+from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped, is_worker_lost
 from wetware.sandbox.result import replaced
 from wetware.sandbox.result_values import plain_field
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES
@@ -71,12 +71,17 @@ if TYPE_CHECKING:
     from wetware.services.tcp.guest_network import GuestNetwork
     from wetware.work.node.names import AccountSession
 
-__all__ = ["FunctionTurn"]
+__all__ = ["MAX_ATTEMPTS_PER_TURN", "FunctionTurn"]
 
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
 CANCEL_GRACE_SECONDS: Final = 10.0
 """How long a cancelled function may run its `finally` blocks, not counting its waits for calls."""
+MAX_ATTEMPTS_PER_TURN: Final = 10
+"""The maximum number of attempts at one turn.
+
+Without a limit, a function that crashes its node would crash every node in turn.
+"""
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 60.0
 # These snippets bind no global names, which belong to the user. They also work in sessions of older nodes.
@@ -156,7 +161,9 @@ class FunctionTurn(TurnRecords):
         self._add_warning(text)
 
     async def _end_or_hand_over(self, reason: ExitReason, result: Result | None = None) -> None:
-        if not isinstance(reason, Shutdown | NodeLost):
+        if is_worker_lost(reason) and self._task.begun < MAX_ATTEMPTS_PER_TURN:
+            await self._hand_over(lost=reason)
+        elif not isinstance(reason, Shutdown | NodeLost):
             await self.end(reason, result)
         elif self._runner.stopping.is_set():
             await self._hand_over()

@@ -385,15 +385,16 @@ class TurnRecords:
         more = {key: " ".join(map(str, sorted(self._delivered))).encode()}
         return await stored.start_successor(store, time.time(), history, runs, arguments, more)
 
-    async def _hand_over(self) -> None:
-        """Store the output of a turn that this node's shutdown has ended, and let another node repeat it."""
-        # The attempt does not count, but a first turn must keep its `has_run`, or it would get no cleanup.
-        begun = max(self._task.begun - 1, 0 if self._task.turn else 1)
+    async def _hand_over(self, lost: ExitReason | None = None) -> None:
+        """Store the output of a turn that a shutdown or a `lost` worker has ended, and let it be repeated."""
+        # A shutdown does not count, but a first turn must keep its `has_run`, or it would get no cleanup.
+        begun = self._task.begun if lost else max(self._task.begun - 1, 0 if self._task.turn else 1)
+        error = str(lost or Shutdown())
         task = replace(self._task, begun=begun, holder=0, fence=0, stays=[])
-        history = self._history_after_turn(str(Shutdown()), with_output=True, keeps_journal=True)
+        history = self._history_after_turn(error, with_output=True, keeps_journal=True)
         put = {
             str(self._place): task.content(),
-            self._attempts_key: end_attempt(self._runs, str(Shutdown()), time.time()).content(),
+            self._attempts_key: end_attempt(self._runs, error, time.time()).content(),
             self._history_key: history.content(),
         }
         await self._claimer.write_when_possible({str(self._place): self._version}, put)
