@@ -73,6 +73,9 @@ refused(os.rmdir, "real")
 with open("a/new", "w") as file:
     file.write(open("a/lib/module.py").read())
 os.rename("a/new", "out/new")
+os.link("out/new", "out/twin")
+open("out/twin", "a").close()
+os.unlink("out/twin")
 os.unlink("out/new")
 """
 

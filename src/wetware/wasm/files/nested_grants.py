@@ -96,7 +96,8 @@ class NestedGrants:
         self._immovable: dict[_Identity, Protection] = {}
         self._reserved: set[tuple[_Identity, bytes]] = set()
         self._awaited: dict[str, str] = {}  # the reserved entry of each path that is no folder yet
-        self._trees: list[tuple[str, int | None, Protection]] = []  # each protected folder's path and start
+        self._trees: list[tuple[str, int, Protection]] = []  # each protected folder's path and start
+        self._any_folder = directories[0].descriptor if directories else -1
         self._writable = {_identity(os.fstat(each.descriptor)) for each in directories if each.writable}
         for grant in (each for each in directories if self._writable and not each.writable):
             try:
@@ -135,7 +136,8 @@ class NestedGrants:
             self._awaited[path] = entry
         elif chain[0] not in self._protected:
             self._protected[chain[0]] = Protection.HOST_CODE
-            self._trees.append((path, None, Protection.HOST_CODE))
+            # The path is absolute, but without a start, libc may use a call that workers lack.
+            self._trees.append((path, self._any_folder, Protection.HOST_CODE))
 
     def _protect_new_folders(self, folder: int) -> None:
         for path, entry in list(self._awaited.items()):
