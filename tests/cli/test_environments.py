@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from waiting import until
 from ww_process import START, environment
 
 from wetware.base.system.locks import is_locked, lock
@@ -191,6 +192,34 @@ def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
             assert outer.poll() is None
         os.kill(int(inner[0]), signal.SIGTERM)
         outer.wait(60)
+
+
+@pytest.mark.slow
+async def test_ctrl_z_stops_a_confined_program_until_it_is_continued(tmp_path):
+    def is_any_descendant_stopped(pid):
+        lists = Path(f"/proc/{pid}/task").glob("*/children")
+        with contextlib.suppress(OSError):  # the compiler may exit meanwhile
+            return any(
+                "T (stopped)" in Path(f"/proc/{child}/status").read_text() or is_any_descendant_stopped(child)
+                for each in lists
+                for child in each.read_text().split()
+            )
+
+    (program := tmp_path / "endless.wat").write_text(
+        WRITER.format(more="(func $wait (param i32) (loop (br 0)))").replace("(call $exit", "(call $wait")
+    )
+    command = [sys.executable, "-c", START, "run", "--isolation", "process", program]
+    with subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE, process_group=0) as ww:  # noqa: ASYNC220 - the loop has no other work
+        try:
+            assert ww.stdout.readline() == b"line\n"
+            for _ in range(2):
+                ww.send_signal(signal.SIGTSTP)
+                assert os.waitid(os.P_PID, ww.pid, os.WSTOPPED).si_status == signal.SIGTSTP  # noqa: ASYNC222 - as above
+                await until(lambda: is_any_descendant_stopped(ww.pid))
+                ww.send_signal(signal.SIGCONT)
+                await until(lambda: is_any_descendant_stopped(ww.pid) is False)
+        finally:
+            ww.kill()
 
 
 def test_keyboard_interrupt_kills_every_process_in_the_process_group(tmp_path):

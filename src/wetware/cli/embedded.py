@@ -230,6 +230,8 @@ async def _load_and_run(
             call = invocation.parse_invocation(program, request.invoke, request.arguments)
         process = await _spawn(node, program, request)
         interrupts.on_first = process.kill
+        if process.isolated:
+            interrupts.stop_on_ctrl_z(process.executor.workers.stopped)
         if process.site is not None:
             _announce_site(process.site, interrupts)
         returned = None if call is None else await invocation.invoke(process, *call)

@@ -62,9 +62,22 @@ class Interrupts:
         try:
             yield
         finally:
+            self._loop.remove_signal_handler(signal.SIGTSTP)
             for number in handled:
                 self._loop.remove_signal_handler(number)
                 signal.signal(number, before[number])
+
+    def stop_on_ctrl_z(self, stopped: Callable[[], contextlib.AbstractContextManager[None]]) -> None:
+        """Be within `stopped()` while Ctrl-Z stops this process. The terminal does not reach its workers."""
+
+        def stop() -> None:
+            with stopped():
+                handler = signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+                signal.raise_signal(signal.SIGTSTP)  # it returns after `fg` or `bg`
+                signal.signal(signal.SIGTSTP, handler)
+
+        if signal.getsignal(signal.SIGTSTP) is signal.SIG_DFL:
+            self._loop.add_signal_handler(signal.SIGTSTP, stop)
 
     def _receive(self, number: signal.Signals) -> None:
         if self.received is not None:

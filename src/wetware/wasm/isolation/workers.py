@@ -45,7 +45,7 @@ from wetware.wasm.isolation.records import (
 from wetware.wasm.isolation.worker_handle import Worker
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from wetware.process.states import Activity
     from wetware.wasm.isolation.code import WorkerCode
@@ -165,6 +165,18 @@ class Workers:
 
     def resume(self, guest: IsolatedGuest) -> None:
         guest.resume()
+
+    @contextlib.contextmanager
+    def stopped(self) -> Iterator[None]:
+        """Stop every running guest during the block, which must not yield to the event loop."""
+        running = [guest.worker for guest in self.guests() if guest.worker and not guest.suspended]
+        for worker in running:
+            worker.signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for worker in running:
+                worker.signal(signal.SIGCONT)
 
     def activity(self, guest: IsolatedGuest) -> Activity:
         """Return a live guest's activity, for process listings."""
