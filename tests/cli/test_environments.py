@@ -80,7 +80,7 @@ ENVIRONMENTS = {
     "no variables but one": "WW_CACHE={tmp}/cache ww run {program}",
     "no home directory": "HOME=/dev/null/none ww run {program}",
     "a umask that takes all rights": "umask 777; HOME={tmp} ww run {program}",
-    "no descriptors but three": "ulimit -n 24; HOME={tmp} ww run {program}",
+    "no descriptors but three": "ulimit -n 24; HOME={tmp} ww run --isolation shared {program}",
 }
 MOUNTS = {
     "a cache from which nothing may be executed": (
@@ -104,6 +104,13 @@ def test_program_runs_in_each_environment(sh, name, program, tmp_path):
     done = sh(script, mounts=name in MOUNTS)
     assert (done.returncode, done.stdout) == (0, "line\n"), done.stderr
     assert "error" not in done.stderr
+
+
+@pytest.mark.slow
+def test_too_few_descriptors_for_a_worker_are_refused_with_the_remedy(sh, program, tmp_path):
+    done = sh(f"ulimit -n 24; HOME={tmp_path} ww run {program}")
+    assert (done.returncode, done.stdout) == (125, "")
+    assert 'raise `ulimit -Hn`, or use isolation="shared"' in done.stderr
 
 
 @pytest.mark.slow
@@ -146,10 +153,11 @@ def test_commands_work_with_closed_standard_descriptors(sh, program):
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full on this system")
 def test_unwritable_output_is_reported_and_fails_the_command(sh, program, tmp_path):
-    """The program gets a write error, the user gets a message, and the exit code is nonzero."""
-    done = sh(f"ww run {program} >/dev/full")
-    assert done.returncode == 51  # ENOSPC in WASI
-    assert "its output cannot be written: No space left on device" in done.stderr
+    """The user gets a message and a nonzero exit code. A worker's first write succeeds, as to a pipe."""
+    for option, code in ("--isolation shared", 51), ("", 1):  # 51 is ENOSPC in WASI
+        done = sh(f"ww run {option} {program} >/dev/full")
+        assert done.returncode == code
+        assert "its output cannot be written: No space left on device" in done.stderr
     silent = tmp_path / "silent.wat"  # this program ignores the result of its write
     silent.write_text(program.read_text().replace("(call $exit (call $write", "(drop (call $write"))
     done = sh(f"ww run {silent} >/dev/full")
