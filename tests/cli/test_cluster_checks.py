@@ -74,6 +74,7 @@ async def test_service_that_is_stored_as_shared_is_named_until_its_next_update(t
         await old.ready()
         state, found, _ = await CLUSTER_CHECKS["service isolation"](health)
         assert (state, found.rpartition(": ")[2]) == ("missing", "old")
+        assert "default" not in found  # its user has chosen the mode
         await old.update(SLEEPER)
         await old.ready()
         assert (await CLUSTER_CHECKS["service isolation"](health))[0] == "ok"

@@ -138,8 +138,11 @@ def test_doctor_names_the_cause_and_the_switch(monkeypatch):
         1,
         1,
     )
+    assert ("; allow what" in refused.found, "ww doctor" in refused.found) == (True, False)
+    assert "runs programs" in run_check("engine").found
     monkeypatch.setenv("WW_ISOLATION", "shared")
     assert ((accepted := run_check("isolation")).state, "WW_ISOLATION" in accepted.todo) == ("missing", True)
+    assert ("pidfds" in accepted.found, "WW_ISOLATION" in accepted.found) == (True, False)
 
 
 async def test_burst_of_spawns_waits_if_the_fork_server_is_behind():

@@ -126,7 +126,7 @@ def _check_engine() -> Outcome:
 
     async def run() -> int:
         async with Node() as node:
-            return await (await node.spawn(_EMPTY_PROGRAM)).wait()
+            return await (await node.spawn(_EMPTY_PROGRAM, isolation="shared")).wait()
 
     if is_free_threaded():
         return "wrong", GIL_PROBLEM, GIL_REMEDY
@@ -187,7 +187,8 @@ def _check_isolation() -> Outcome:
     except LocalError as error:  # the system refuses workers, and the error has the cause and the remedy
         if not is_shared_by_default():
             raise
-        found = f"programs without a mode are not confined, and others do not start: {error}"
+        cause = str(error).partition("; ")[0]  # the remedy would be to set the variable
+        found = f"programs without a mode are not confined, and others do not start: {cause}"
         return "missing", found, "allow what the system refuses, and then unset WW_ISOLATION"
     if code:
         return "wrong", f"an empty program exited with {code} in an isolated process", ""

@@ -222,7 +222,7 @@ async def _check_service_isolation(health: ClusterHealth) -> Outcome:
     names = [f"{row['name']}{row['owner'] and ' of '}{row['owner']}" for row in page["rows"]]
     if more := page["total"] - len(names):
         names.append(f"{more} more")
-    found = f'services with the mode "shared", which earlier releases stored by default: {", ".join(names)}'
+    found = f'services that are not confined, because they have the mode "shared": {", ".join(names)}'
     return "missing", found, "to confine one, run ww service update or ww apply without that mode"
 
 

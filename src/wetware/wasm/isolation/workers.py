@@ -70,8 +70,9 @@ _REFUSAL_BY_STATUS: Final = {
 
 def _refusal_message(cause: str) -> str:
     return (
-        f"this system cannot confine programs, because {cause}: see `ww doctor`, or run trusted code without "
-        "confinement: set WW_ISOLATION=shared for the node, and ask for no other mode"
+        f"this system cannot confine programs, because {cause}; allow what the node's container or service "
+        "refuses, or run trusted code without confinement: set WW_ISOLATION=shared for the node, and ask "
+        "for no other mode"
     )
 
 
