@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -219,6 +220,12 @@ async def test_helper_is_confined_has_the_only_folders_and_ends_with_its_worker(
     process.kill()
     await process.monitor()
     await until(lambda: not helper.exists())  # not even as a zombie
+
+
+async def test_disk_usage_of_a_grant_comes_from_the_helper(node, top):
+    async with node.interpreter(dirs=[Dir(top / "ro", "/ro")]) as session:
+        result = await session.run("import shutil; shutil.disk_usage('/ro').total")
+    assert result.value == pytest.approx(shutil.disk_usage(top).total, abs=4096), result.stderr
 
 
 async def test_loss_of_the_helper_ends_the_sandbox_with_the_reason(node, top):

@@ -313,6 +313,12 @@ class FileStore:
         with as_file_error():
             (os.fdatasync if data_only else os.fsync)(self._file(descriptor).descriptor)
 
+    def disk_space(self, descriptor: int) -> tuple[int, int]:
+        """Return the total and the free bytes of an open file's disk."""
+        with as_file_error():
+            usage = os.fstatvfs(self._file(descriptor).descriptor)
+        return usage.f_blocks * usage.f_frsize, usage.f_bavail * usage.f_frsize
+
     def sync_writes(self, descriptor: int) -> None:
         """Make each write to an open file wait for the disk, as `O_SYNC` does."""
         self._file(descriptor).syncs_writes = True

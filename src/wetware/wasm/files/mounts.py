@@ -287,6 +287,12 @@ class Mounts:
         """Return the path of the deepest grant at or above a normalized, absolute path, if there is one."""
         return max((each for each in self.grants if f"{path}/".startswith(f"{each}/")), key=len, default=None)
 
+    def disk_space(self, grant: str) -> tuple[int, int]:
+        """Return the total and the free bytes of a grant's disk. Raises `FileError`."""
+        assert self._store is not None
+        with self._store.lock:
+            return self._store.disk_space(self.grants[grant])
+
     def place_on_disk(self, place: Place) -> Place | None:
         """Return the place in a writable grant that has the path of a place in memory, if there is one."""
         if self._store is None or place.folder is None or (grant := self.grant_above(place.absolute)) is None:

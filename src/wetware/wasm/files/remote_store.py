@@ -155,6 +155,9 @@ class RemoteStore(FileStore):
     def sync(self, descriptor: int, *, data_only: bool) -> None:
         self._call("sync", descriptor, data_only)
 
+    def disk_space(self, descriptor: int) -> tuple[int, int]:
+        return cast("tuple[int, int]", self._call("disk_space", descriptor))
+
     def set_times(self, descriptor: int, accessed: int, modified: int, flags: int) -> None:
         self._call("set_times", descriptor, accessed, modified, flags)
 

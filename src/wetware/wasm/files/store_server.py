@@ -48,6 +48,7 @@ _OPERATIONS: Final[dict[str, tuple[type | UnionType, ...]]] = {
     "close": (int,),
     "conflicting_lock": (int, int, int, int),
     "create_or_remove": (str, int, str),
+    "disk_space": (int,),
     "entries": (int, int),
     "link": (int, int, str, int, str),
     "lock_file": (int, int),

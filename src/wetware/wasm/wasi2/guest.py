@@ -7,7 +7,6 @@ list of bytes item by item.
 from __future__ import annotations
 
 import json
-import os
 import time
 from typing import TYPE_CHECKING, Final, NoReturn
 
@@ -17,7 +16,6 @@ from wetware.wasm.common.abi import CHANNEL_DESCRIPTOR, EBADF
 from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.files.file_tree import FileTree
 from wetware.wasm.files.file_types import MAX_PATH_BYTES, FileError
-from wetware.wasm.files.mounts import mount_path
 from wetware.wasm.runtime.deferred_warnings import print_warnings
 from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked, ComponentFunction, NoArgumentFunction
 from wetware.wasm.streams.channel import Writer
@@ -361,14 +359,10 @@ def _disk_space(caller: Caller, path: str) -> str:
     tree = tree_of(caller)
     if tree is None:
         return "null"
-    granted = {mount_path(each.guest): each.descriptor for each in granted_directories(caller)}
-    if (grant := caller.handles.view.mounts.grant_above(path.rstrip("/"))) is not None:
-        try:
-            usage = os.fstatvfs(granted[grant])
-        except OSError:
-            return "null"
-        return json.dumps([usage.f_blocks * usage.f_frsize, usage.f_bavail * usage.f_frsize])
+    mounts = caller.handles.view.mounts
     try:
+        if (grant := mounts.grant_above(path.rstrip("/"))) is not None:
+            return json.dumps(mounts.disk_space(grant))
         space = tree.storage_space_containing(path)
     except FileError:
         return "null"
