@@ -322,12 +322,12 @@ def test_ctrl_c_during_compilation_stops_the_compiler(tmp_path):
     )
     with process:
         assert process.stderr.readline().startswith(b"ww: loading bomb.wasm")
-        compiler = block_until(lambda: children(process.pid))  # the note is printed by a timer
-        assert len(compiler) == 1
+        # The note is printed by a timer. The other child is the fork server.
+        helpers = block_until(lambda: len(found := children(process.pid)) == 2 and found)
         process.send_signal(signal.SIGINT)
         assert process.wait(CAP) == ExitCode.INTERRUPTED
         assert b"interrupted" in process.stderr.read()
-    assert not Path(f"/proc/{compiler[0]}").exists()
+    assert not any(Path(f"/proc/{each}").exists() for each in helpers)
 
 
 @pytest.mark.usefixtures("real_processes")
@@ -404,10 +404,11 @@ def imported_by(*arguments):
     return [line.rpartition(b"|")[2].strip().decode() for line in done.stderr.splitlines()]
 
 
-def test_run_does_not_import_heavy_modules(c_program):
+@pytest.mark.parametrize(("mode", "needed"), [((), {"json"}), (("--isolation", "shared"), set())])
+def test_run_does_not_import_heavy_modules(c_program, mode, needed):
     program = c_program("hello")
-    imported_by("run", program)  # the first run compiles, which imports more
-    imported = set(imported_by("run", program))
+    imported_by("run", *mode, program)  # the first run compiles, which imports more
+    imported = set(imported_by("run", *mode, program)) - needed  # for the messages to helpers
     assert "wetware.host.executor" in imported
     assert not {"rich", "wasmtime", "importlib.metadata", "wetware.cli.inspect", "pycapnp"} & imported
     assert not {"_ssl", "json", "secrets", "tempfile", "zipfile"} & imported

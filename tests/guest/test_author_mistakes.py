@@ -320,7 +320,7 @@ AWAIT = "hint: a coroutine runs only where it is awaited: await it, or asyncio.r
 
 
 def test_unawaited_coroutine_gets_a_hint(python):
-    assert python("async def main(): print(1)\nmain()", code=0) == AWAIT
+    assert python("async def main(): print(1)\nmain()").endswith("`await` in line 2 of __main__.py: main()")
     assert python("import asyncio\nasync def main(): print(1)\nasyncio.run(main)") == AWAIT
 
 

@@ -18,7 +18,7 @@ def reached(roots: Iterable[object], targets: Iterable[object]) -> set[int]:
     """Return the ids of the targets that `roots` lead to. It misses computed names, and later imports."""
     pending, wanted, seen, names = [*roots], {*map(id, targets)}, set[int](), set[str]()
     namespaces: dict[int, dict[str, object]] = {0: dict(sys.modules)}  # for imports inside functions
-    variables = getattr(sys.modules.get("__main__"), "__dict__", {})
+    variables: dict[str, object] = getattr(sys.modules.get("__main__"), "__dict__", {})
     while pending and not wanted <= seen:
         while pending:
             if id(value := pending.pop()) in seen:
@@ -36,7 +36,7 @@ def reached(roots: Iterable[object], targets: Iterable[object]) -> set[int]:
             elif issubclass(type(value), ModuleType):
                 namespaces[id(value)] = object.__getattribute__(value, "__dict__")
             elif value is variables:  # as from a traceback. Code uses only those that it names.
-                namespaces[id(value)] = variables
+                namespaces[id(variables)] = variables
             elif not issubclass(type(value), asyncio.AbstractEventLoop):  # a loop leads to every task
                 pending += filter(gc.is_tracked, gc.get_referents(value))
         named = (each[name] for each in namespaces.values() for name in names & each.keys())

@@ -27,7 +27,7 @@ __all__ += ["BY_DEFAULT", "source_without_values"]
 
 BY_DEFAULT: Final = "$wetware.by_default"
 """Marks the envelope of a request whose user has not passed `typed` (`old_guests.py`). Guests ignore it."""
-_NOTHING_BY_DEFAULT: Final = {KEY: None, "value": {}, BY_DEFAULT: True}
+_NOTHING_BY_DEFAULT: Final[dict[str, object]] = {KEY: None, "value": {}, BY_DEFAULT: True}
 
 
 def sealed_values(values: Mapping[str, object] | None) -> object:
