@@ -32,7 +32,7 @@ from wetware.base.typed_values.stand_ins import EnumMember, Row
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import declared_for
 from wetware.base.values.plain_values import to_sendable
-from wetware.sandbox.result_values import TypedValue, plain_field
+from wetware.sandbox.result_values import TypedValue, has_buffers, plain_field
 from wetware.spawn.calls.received_values import as_declared, received, receiving
 
 
@@ -147,6 +147,7 @@ def test_times_of_numpy_are_text_as_plain_data():
     value = {"days": np.array(["2027-01-01"], "M8[D]"), "mean": np.float64(1.5), "pair": (1, 2)}
     result = types.SimpleNamespace(value=TypedValue(sent(value)))
     assert plain_field(result) == {"days": ["2027-01-01"], "mean": 1.5, "pair": [1, 2]}
+    assert not has_buffers(sent({"item8[0]": (1, 2)}))
     assert received(sent(np.datetime64(1, "15m"))) == "1970-01-01T00:15"
 
 

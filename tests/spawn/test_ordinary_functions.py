@@ -265,6 +265,21 @@ async def test_decorator_of_any_kind_keeps_the_checks_of_each_function(wrap):
     assert await client(wrap(of_text))("1") == "1"
 
 
+@pytest.mark.guarantee("hidden-arguments")
+async def test_wrapper_with_its_own_signature_does_not_open_what_is_fixed():
+    def converting(function):
+        def call(number: str, *args, **kwargs):
+            number = int(number)
+            return function(number, *args, **kwargs)
+
+        return call
+
+    for inner in functools.partial(optional, session="own"), by_default(optional):
+        assert await client(converting(inner))("5") == ["own", 5]
+        with pytest.raises(TypeError, match="has fixed the argument 'session'"):
+            await client(converting(inner))("5", session="other")
+
+
 async def test_wrapper_that_takes_or_changes_something_itself_keeps_its_own_signature():
     def with_option(function):
         def call(*args, **kwargs):

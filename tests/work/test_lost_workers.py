@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import signal
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -12,6 +13,9 @@ from memory_cluster import WAIT_SECONDS
 import wetware
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.durable_actors.core.turn import Awaited
+from wetware.durable_actors.node.process_pool import ProcessPool
+from wetware.durable_actors.node.turn_process import WornOutError
 from wetware.guest import granted
 from wetware.process.reasons import is_worker_lost
 from wetware.work.node import function_turn
@@ -96,3 +100,19 @@ async def test_call_of_a_durable_actor_is_repeated_once(node, killer):
     with pytest.raises(RuntimeError, match="has changed nothing, because its process has failed"):
         await actor.call()
     assert killer.victims == ["worker"]
+
+
+async def test_turn_that_loses_two_workers_keeps_what_its_calls_have_done():
+    def process_with(awaited):
+        calls = Mock(with_awaited=lambda outcome: outcome._replace(awaited=awaited))
+        return Mock(calls=calls, run=AsyncMock(side_effect=WornOutError("killed")))
+
+    pool = ProcessPool(None, None, 1.0, lambda: None)
+    pool._take = AsyncMock(return_value=process_with(Awaited(("receipt",), has_changed=True)))
+    pool._start_process = AsyncMock(return_value=process_with(Awaited(is_undone=True)))
+    pool._release = Mock()
+    outcome = await pool.run(Mock(**{"request.origin.depth": 0}))
+    assert (outcome.reply.raised, outcome.awaited) == (
+        "RuntimeError",
+        Awaited((), has_changed=True, is_undone=True),
+    )

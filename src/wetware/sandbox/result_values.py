@@ -32,7 +32,11 @@ _MAX_NOTE_LENGTH: Final = 300
 _MAX_BYTES_WITH_TIMES: Final = 16 << 20
 """Bounds the time for which building such a value holds up the node."""
 _FRAME_HEADERS: Final = (b'["pandas","frame"]', b'["pandas","series"]', b'["pandas","index"]')
-_BUFFER_HEADERS: Final = (*_FRAME_HEADERS, b"M8[", b"m8[")
+_BUFFER_HEADERS: Final = _FRAME_HEADERS + tuple(
+    f'["numpy","{form}","{dtype}8['.encode()
+    for form in ("array", "scalar")
+    for dtype in ("<M", "<m", ">M", ">m")
+)
 
 
 @dataclass

@@ -269,6 +269,13 @@ class Awaited(NamedTuple):
         """Return it for a turn that has run before. The calls of that run may still be on their way."""
         return self._replace(receipts=())
 
+    def joined(self, other: Awaited) -> Awaited:
+        """Return it for two runs that have not ended. Like `after_rerun`, it has no receipts."""
+        has_changed, is_undone = self.has_changed or other.has_changed, self.is_undone or other.is_undone
+        return Awaited(
+            (), has_changed, self.dead_end or other.dead_end, self.outdated or other.outdated, is_undone
+        )
+
 
 class Outcome(NamedTuple):
     """The results of `Turns.run`, and what the node has seen of that run's calls."""

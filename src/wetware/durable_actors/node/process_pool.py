@@ -15,9 +15,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from contextvars import copy_context
+from functools import reduce
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from wetware.durable_actors.core.turn import failure
+from wetware.durable_actors.core.turn import Awaited, failure
 from wetware.durable_actors.node.turn_process import TurnCalls, TurnProcess, WornOutError
 from wetware.errors import BrokenError, LimitError, WetwareError
 
@@ -86,25 +87,28 @@ class ProcessPool:
             WetwareError: no process can start.
         """
         process = await self._take(is_awaited=turn.request.origin.depth > 0)
+        runs: list[Awaited] = []
         with contextlib.suppress(WornOutError):
-            return await self._run_in(process, turn)
+            return await self._run_in(process, turn, runs)
         try:
-            outcome = await self._run_in(await self._start_process(), turn)
+            outcome = await self._run_in(await self._start_process(), turn, runs)
             return outcome._replace(awaited=outcome.awaited.after_rerun())
         except WornOutError as error:  # the call itself may be what kills its workers
-            return failure(
-                f"the call has changed nothing, because its process has failed ({error})", "RuntimeError"
-            )
+            cause = f"its process has failed ({error})"
         except LimitError as error:  # the first run may have had effects, so this must not pass for a refusal
-            return failure(
-                f"the call has changed nothing, because no process can start: {error}", "RuntimeError"
-            )
+            cause = f"no process can start: {error}"
+        failed = failure(f"the call has changed nothing, because {cause}", "RuntimeError")
+        return failed._replace(awaited=reduce(Awaited.joined, runs, Awaited()))
 
-    async def _run_in(self, process: TurnProcess, turn: Turn) -> Outcome:
+    async def _run_in(self, process: TurnProcess, turn: Turn, runs: list[Awaited]) -> Outcome:
+        """Run a turn once. If it wears out its process, add what its calls have done to `runs`."""
         process.calls.set_turn(turn)
         try:
             outcome = await process.run(turn, self._turn_timeout)
             return process.calls.with_awaited(outcome)
+        except WornOutError:
+            runs.append(process.calls.with_awaited(failure("", "RuntimeError")).awaited)
+            raise
         finally:
             process.calls.set_turn(None)
             self._release(process)

@@ -80,11 +80,12 @@ def supplied_names(function: object) -> set[str]:
     """Return the keywords that a `partial` or a decorator supplies, at any depth."""
     if isinstance(function, partial):
         return {*function.keywords, *supplied_names(function.func)}
-    if not callable(function) or (wrapper := _wrapper_of(function)) is None:
+    if not callable(function) or (wrapper := _wrapper_of(function, with_own_signature=True)) is None:
         return set()
     names = {*wrapper.reading.keywords, *supplied_names(wrapper.inner)}  # the function may take any keyword
     with suppress(TypeError, ValueError):  # a built-in function may have no signature
-        names |= open_signature(wrapper.inner).parameters.keys() - open_signature(function).parameters.keys()
+        inner = open_signature(wrapper.inner)
+        names |= inner.parameters.keys() - {each.name for each in _open_parameters(wrapper, inner)}
     return names
 
 
@@ -123,7 +124,8 @@ def _object_behind(function: object) -> object:
     return function.__self__ if inspect.ismethod(function) and is_call else function
 
 
-def _wrapper_of(function: object) -> _Wrapper | None:
+def _wrapper_of(function: object, *, with_own_signature: bool = False) -> _Wrapper | None:
+    """Return a callable's outermost decorator. One whose parameters are its own counts only if asked for."""
     holder = _object_behind(function)
     holder = holder.__func__ if inspect.ismethod(holder) else holder
     attributes = _attributes_of(holder)
@@ -148,12 +150,13 @@ def _wrapper_of(function: object) -> _Wrapper | None:
     if not (candidates and code.co_flags & inspect.CO_VARARGS) or code.co_name == "<lambda>":
         return None
     reading = _read(code, candidates, skipped)
-    has_own_types = not written_hints(own).keys().isdisjoint(inspect.getargs(code).args)
-    if len(reading.callees) != 1 or has_own_types or reading.converts:
+    if len(reading.callees) != 1 or inspect.isclass(inner := variables[min(reading.callees)]):
         return None
-    inner = variables[min(reading.callees)]
+    has_own_types = reading.converts or not written_hints(own).keys().isdisjoint(inspect.getargs(code).args)
     with suppress(TypeError, ValueError):  # as above
-        if not inspect.isclass(inner) and {*reading.takes} <= signature_of(inner).parameters.keys():
+        if with_own_signature or not (
+            has_own_types or {*reading.takes} - signature_of(inner).parameters.keys()
+        ):
             return _Wrapper(own, inner, reading)
     return None
 
