@@ -47,7 +47,7 @@ async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count)
         await asyncio.Event().wait()
 
     source = (
-        "import asyncio; from wetware.base.typed_values.envelope import Packed\n"  # which is sent without a copy
+        "import asyncio; from wetware.base.typed_values.envelope import Packed\n"  # it needs no copy
         f"calls, value = [], Packed([[]] * {count})\nfor _ in range({1_300_000 // count}):\n"
         "    calls.append(asyncio.ensure_future(hold(value)))\n    await asyncio.sleep(0.01)\n"
         "await asyncio.gather(*calls)"

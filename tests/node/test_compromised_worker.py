@@ -59,7 +59,7 @@ STRANGE = [-1, 1 << 64, 10**400, 1e308, float("inf"), float("nan"), "3", "\ud800
 class MockWorker:
     """A worker and its network. Signals are only recorded."""
 
-    number, runs = 1, 0
+    number, runs, counts_mapped_files = 1, 0, False
 
     def __init__(self):
         self.connection, self.socket = socket.socketpair()

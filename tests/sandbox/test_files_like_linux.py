@@ -52,7 +52,7 @@ def database(tmp_path):
 async def value_of(python, source, **options):
     result = await python.run(source, **options)
     assert result.ok, result.stderr
-    return result.value
+    return None if result.value_repr.startswith("<sqlite3.Cursor") else result.value
 
 
 def history(seed):

@@ -5,6 +5,8 @@ import os
 import subprocess
 import sys
 import time
+from datetime import date
+from decimal import Decimal
 from pathlib import Path
 
 import pytest
@@ -40,11 +42,11 @@ async def test_strftime_directives_match_glibc(node):
     ("source", "value"),
     [
         ("from datetime import datetime\ndatetime.strptime('Nov 17', '%b %d').month", 11),
-        ("import getpass, os\ngetpass.getuser(), os.geteuid(), os.getgid()", ["root", 0, 0]),
+        ("import getpass, os\ngetpass.getuser(), os.geteuid(), os.getgid()", ("root", 0, 0)),
         ("import shutil\nopen('a', 'wb', 0).write(bytes(4096))\nshutil.disk_usage('.').used", 4096),
         (
             "import datetime as d, decimal\n{d.date(2025, 1, 2): decimal.Decimal('1.10')}",
-            {"2025-01-02": "1.10"},
+            {date(2025, 1, 2): Decimal("1.10")},
         ),
         ("import os\nos.write(os.open('a', os.O_CREAT | os.O_WRONLY), bytes(200_000))", 200_000),
         (
@@ -54,7 +56,6 @@ async def test_strftime_directives_match_glibc(node):
             ),
             "a12b4",
         ),
-        ("import decimal\n{decimal.Decimal(1): 1, '1': 2}", None),
     ],
 )
 async def test_common_os_and_time_calls_return_plausible_values(node, source, value):

@@ -18,7 +18,7 @@ assert (_area.patch(), open("/tmp/patched").read()) == (0, "Abc")
 text = open(shapes.here + "/text").read()
 (shapes.area(6, 7), _area.called(), there, text, importlib.metadata.version("shapes"))
 """
-VALUE = [42, 1, True, "words", "1.0"]
+VALUE = 42, 1, True, "words", "1.0"
 
 
 async def test_native_module_is_linked_and_importable(node, tmp_path, python_extension):

@@ -205,7 +205,7 @@ async def test_paused_worker_is_refused_until_it_is_resumed(start):
     async with start(SLEEPS, isolation="process") as process:
         await stack_with(process, "nap")
         process.pause(force=True)
-        with pytest.raises(LocalError, match="paused; resume it"):
+        with pytest.raises(LocalError, match="paused: resume it"):
             await process.stack()
         process.resume()
         await stack_with(process, "nap")

@@ -236,7 +236,7 @@ async def test_failed_constructor_raises_with_its_traceback_and_leaves_no_proces
     assert "wetware/" not in str(caught.value.__cause__)
     with pytest.raises(FullError, match="all 0 seats"):
         await node.actor(partial(Room, seats=0), errors=[FullError])
-    with pytest.raises(LocalError, match="cannot be sent"):
+    with pytest.raises(LocalError, match="type lock is not plain data"):
         await node.actor(Room, LOCK)
     assert node.ps() == []
 

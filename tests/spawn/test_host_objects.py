@@ -132,11 +132,11 @@ seen
         with caplog.at_level(logging.ERROR):
             result = await node.run(source, capabilities={"price": price, "notes": Notes, "fail": fail})
         assert result.value == [
-            ["KeyError", "'there is no milk'"],
-            ["TypeError", "item must be str, not int"],
-            ["AttributeError", "there is no method 'secret'; there are: get, put"],
-            ["AttributeError", "there is no method 'kept'; there are: get, put"],
-            ["RuntimeError", "the host's function has failed; see the host's log for the cause"],
+            ("KeyError", "'there is no milk'"),
+            ("TypeError", "item must be str, not int"),
+            ("AttributeError", "there is no method 'secret'; there are: get, put"),
+            ("AttributeError", "there is no method 'kept'; there are: get, put"),
+            ("RuntimeError", "the host's function has failed; see the host's log for the cause"),
         ]
         assert "1234" in caplog.text
 

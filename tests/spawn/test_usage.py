@@ -9,6 +9,7 @@ from memory_cluster import EXIT_7, SLEEP, Cluster, until
 from web_server import WebServer
 
 from wetware import AsyncSandbox, Serve, Usage
+from wetware.base.typed_values.calls import encode_typed_call
 from wetware.spawn.usage import RemoteUsage, UsageTotals
 
 APP = """
@@ -98,7 +99,7 @@ class TestInside:
             for place in (node, there):
                 usage, http = Usage(), f"site.test={web.at}"
                 results = [await place.run(CALLS, capabilities={"price": price}, usage=usage)]
-                assert usage.bytes == (call_bytes := 3 * len('[["tea"],{}]' + "r2.5"))
+                assert usage.bytes == (call_bytes := 3 * len(encode_typed_call(["tea"], {}) + b"r2.5"))
                 results.append(await place.run(REQUESTS, http=http, usage=usage))
                 assert [result.stderr for result in results] == ["", ""]
                 assert usage.cpu == pytest.approx(sum(result.cpu for result in results))

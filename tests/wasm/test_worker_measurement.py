@@ -32,7 +32,8 @@ async def test_mapped_code_is_not_charged_where_only_the_total_is_known(monkeypa
         guest = node.find(node.ps()[0].pid).fiber
         guest.size = 0  # leaves only what the node measures
         assert guest.private_memory_bytes() < 4 << 20
-        assert (await session.run("kept = b'x' * (100 << 20)")).ok
+        # The allowance is the size of all mapped code, of which only a part is resident.
+        assert (await session.run(f"kept = b'x' * {guest._resident_before + (64 << 20)}")).ok
         guest.size = 0
         assert guest.private_memory_bytes() > 32 << 20
 

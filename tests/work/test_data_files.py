@@ -164,7 +164,7 @@ async def test_data_file_cannot_be_the_settings_of_a_tool(node, isolation):
     if isolation == "shared":  # these show that each command reads one of the files
         await jobs.add(["own"], files={"own": SETTINGS})
     done = await results(jobs)
-    assert done["k"].value == [[False] * 11, 4, "own"], done["k"].stderr
+    assert done["k"].value == ([False] * 11, 4, "own"), done["k"].stderr
     assert isolation != "shared" or done["own"].value == [[True] * 11, 4, "added"]
 
 

@@ -42,9 +42,9 @@ def invoice(order):
     return Invoice(uuid.UUID(int=1), {*order, tax})  # noqa: F821 - from `values`
 
 
-async def test_inputs_and_values_are_converted(node):
+async def test_inputs_and_values_keep_their_types(node):
     order, values = [Decimal("1.50"), dt.date(2027, 1, 2)], {"tax": Decimal("0.2")}
-    expected = {"number": str(uuid.UUID(int=1)), "lines": ["0.2", "1.50", "2027-01-02"]}
+    expected = {"number": uuid.UUID(int=1), "lines": {*order, Decimal("0.2")}}
     await (jobs := await node.jobs("invoices")).use(invoice, values=values)
     await jobs.add({"a": order})
     assert (await jobs.result("a", wait=PATIENCE)).value == expected

@@ -26,6 +26,7 @@ from wetware.base.guest_protocol.call_log import CallLog
 from wetware.base.steps import Steps, blocking
 from wetware.base.typed_values.packing import pack, with_packed_images
 from wetware.base.values.plain_values import IMAGE_KEY, unpack_images
+from wetware.capnp.rpc.handler_task import ends_program
 from wetware.errors import LocalError
 from wetware.sandbox.call_places import CallPlace
 from wetware.spawn.calls.call_errors import REPORTED_ERRORS
@@ -171,7 +172,12 @@ class _ToolServer(ExportedObject):
             return error_reply(LookupError(f"there is no tool {name[:80]!r}; there are: {known}"))
         with ExitStack() as held:
             call = _ToolCall(self, name, held)
-            reply = await super().invoke(name, arguments, *details, adapter=call)  # type: ignore[arg-type]  # as above
+            try:
+                reply = await super().invoke(name, arguments, *details, adapter=call)  # type: ignore[arg-type]  # as above
+            except SystemExit as end:  # of a tool on the node's event loop
+                if ends_program(end):
+                    raise
+                reply = error_reply(RuntimeError("the function raised SystemExit"))
             if reply.get("raised") == TypeError.__name__:
                 reply["message"] += f"; call {signature_text(name, self.tools[name])}"
             if reply.get("raised"):
