@@ -62,7 +62,8 @@ async def test_requests_reuse_a_worker_by_default(node):
     site = (await served(node, echoing())).site
     async with Client(site.address) as client:
         assert (await client.ask("/")).status == 200
-    await until(lambda: node._parts[2].workers.used._idle)
+    # The instance for the next request starts ahead.
+    await until(lambda: any(each.worker and each.worker.runs for each in node._parts[2].workers.guests()))
 
 
 @pytest.mark.guarantee("wasi-http")

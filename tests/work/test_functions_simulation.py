@@ -83,13 +83,13 @@ class Session:
         if source == function_turn.RESULT_SNIPPET:
             return _result(list(self.got))
         if "__arguments" in values:
-            [self.name] = values["__arguments"]
+            [self.name] = values["__arguments"].plain
         answers = values.get("__answers", {})
         moved = "__arguments" in values
         if (
             self.turn % 2 and str(self.turn) in answers
         ):  # it was waiting for the answer whose number is its turn
-            self.got = (*self.got, answers[str(self.turn)])
+            self.got = (*self.got, answers[str(self.turn)].plain)
             moved = True
         elif not self.turn % 2 and self.turn and self.cluster.now() >= self.until():
             moved = True

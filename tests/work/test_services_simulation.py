@@ -71,8 +71,8 @@ class Node:
 
     async def spawn_with(self, program, options, _purpose):
         await asyncio.sleep(self._chance.uniform(0.05, 0.5))
-        self.processes.append(Process(self._log, options.env, program))
-        if program == b"broken":
+        self.processes.append(Process(self._log, options.env, program.content))
+        if program.content == b"broken":
             asyncio.get_running_loop().call_later(0.2, self.processes[-1].ended, Exited(3))
         return self.processes[-1]
 
@@ -119,7 +119,6 @@ def start_cluster(chance, log, monkeypatch, count=NODES, trouble=0.01):
     loop = asyncio.get_running_loop()
     for module in (replica_runner, claimer):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
-    monkeypatch.setattr(replica_runner, "ProgramSource", lambda content: content)
     store = SimulatedStore(chance, trouble)
     nodes = [Node(store.node_view(), chance, log) for _ in range(count)]
     for node in nodes:

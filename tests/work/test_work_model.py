@@ -158,7 +158,7 @@ class Work(RuleBasedStateMachine):
             return result(code=item)
 
         async def spawn(program, options, _purpose):
-            return Replica(self.running, (options.env["WW_SERVICE"], program))
+            return Replica(self.running, (options.env["WW_SERVICE"], program.content))
 
         modules = (
             function_runner,
@@ -173,7 +173,6 @@ class Work(RuleBasedStateMachine):
         for module in (*modules, jobs_module, functions_module):
             self.patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
         self.patch.setattr(job_runner, "_run", run_job)
-        self.patch.setattr(replica_runner, "ProgramSource", lambda content: content)
         self.patch.setattr(function_turn, "Session", Session)
         self.patch.setattr(function_turn, "AccountSpawner", lambda *_: None)
         self.patch.setattr(SecretStore, "_blobs_of", lambda *_: blobs)
