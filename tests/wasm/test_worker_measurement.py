@@ -27,7 +27,7 @@ def test_total_resident_size_is_used_only_if_the_private_one_is_missing(tmp_path
 @pytest.mark.slow
 async def test_mapped_code_is_not_charged_where_only_the_total_is_known(monkeypatch):
     monkeypatch.setattr(worker_handle, "_USAGE_FIELDS", re.compile(rb"\n(VmRSS|Threads):\s*(\d+)"))
-    async with IsolatedNode() as node, node.interpreter() as session:
+    async with IsolatedNode() as node, node.interpreter(limits={"memory": "1GiB"}) as session:
         assert (await session.run("import json")).ok
         guest = node.find(node.ps()[0].pid).fiber
         guest.size = 0  # leaves only what the node measures

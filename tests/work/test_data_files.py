@@ -165,7 +165,7 @@ async def test_data_file_cannot_be_the_settings_of_a_tool(node, isolation):
         await jobs.add(["own"], files={"own": SETTINGS})
     done = await results(jobs)
     assert done["k"].value == ([False] * 11, 4, "own"), done["k"].stderr
-    assert isolation != "shared" or done["own"].value == [[True] * 11, 4, "added"]
+    assert isolation != "shared" or done["own"].value == ([True] * 11, 4, "added")
 
 
 @pytest.mark.slow

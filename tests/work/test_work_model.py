@@ -97,7 +97,7 @@ class Session:
         if source == function_turn.CANCEL_SNIPPET:
             self.outcome = result(code=1, stderr=b"CancelledError")
         elif "1" in values.get("__answers", {}):
-            self.outcome = result(values["__answers"]["1"])
+            self.outcome = result(values["__answers"]["1"].plain)
         waits = {"until": None, "asks": {"1": ["", ""]}, "rests": True, "stays": [], "lines": []}
         return result(waits if self.outcome is None else {"done": True})
 

@@ -6,7 +6,7 @@ It does not need the command-line parser, so the fast path in `plain_run.py` can
 from __future__ import annotations
 
 import asyncio
-from contextlib import nullcontext
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,7 +15,6 @@ from wetware.cli.logs import show_warnings
 from wetware.cli.script_packages import bundle_script_packages
 from wetware.cli.waiting import WaitIndicator
 from wetware.spawn.options import Options
-from wetware.wasm.isolation.fork_server_start import starting_ahead
 
 if TYPE_CHECKING:
     from wetware.cli.embedded import RunRequest, RunResult
@@ -31,8 +30,11 @@ def run_to_completion(request: RunRequest) -> RunResult:
         from dataclasses import replace
 
         request = replace(request, program=program)
-    is_isolated = Options(**request.isolation).is_isolated
-    with WaitIndicator() as waiting, starting_ahead() if is_isolated else nullcontext():
+    with WaitIndicator() as waiting, ExitStack() as ahead:
+        if Options(**request.isolation).is_isolated:
+            from wetware.wasm.isolation.fork_server_start import starting_ahead  # a shared run never needs it
+
+            ahead.enter_context(starting_ahead())
         return asyncio.run(
             embedded.run_embedded(
                 request,
