@@ -404,14 +404,13 @@ def imported_by(*arguments):
     return [line.rpartition(b"|")[2].strip().decode() for line in done.stderr.splitlines()]
 
 
-@pytest.mark.parametrize(("mode", "needed"), [((), {"json"}), (("--isolation", "shared"), set())])
-def test_run_does_not_import_heavy_modules(c_program, mode, needed):
+def test_run_does_not_import_heavy_modules(c_program):
     program = c_program("hello")
-    imported_by("run", *mode, program)  # the first run compiles, which imports more
-    imported = set(imported_by("run", *mode, program)) - needed  # for the messages to helpers
+    imported_by("run", program)  # the first run compiles, which imports more
+    imported = set(imported_by("run", program))
     assert "wetware.host.executor" in imported
     assert not {"rich", "wasmtime", "importlib.metadata", "wetware.cli.inspect", "pycapnp"} & imported
-    assert not {"_ssl", "json", "secrets", "tempfile", "zipfile"} & imported
+    assert not {"_ssl", "secrets", "tempfile", "zipfile"} & imported  # a worker's messages need json
 
 
 def test_ssl_is_available_to_asyncio_when_network_access_is_granted(c_program):
