@@ -205,7 +205,8 @@ def test_native_code_cached_by_another_version_is_recompiled(stored):
     env = environment(ROOT, stored, WW_CACHE=str(stored / "cache"))
     hello = ROOT / "examples" / "hello.wat"
     assert ww(env, "run", hello) == "hello, world\n"
-    assert (made := {*cache.glob("*.cwasm")} - {stub})
+    made = {*cache.glob("*.cwasm")} - {stub}
+    assert made
     for each in made:
         each.write_bytes(stub.read_bytes())
     assert ww(env, "run", hello) == "hello, world\n"

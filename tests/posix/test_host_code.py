@@ -143,7 +143,7 @@ def test_holder_of_a_volume_cannot_choose_a_folder_of_the_hosts_code(project):
 
 @pytest.fixture
 def script_folder(tmp_path, monkeypatch):
-    for folder in "html", "results", "tool", "myapp/uploads", "myapp/views", "__pycache__", "x.dist-info":
+    for folder in "html", "outbox", "tool", "myapp/uploads", "myapp/views", "__pycache__", "x.dist-info":
         (tmp_path / folder).mkdir(parents=True)
     for file in "tool.py", "myapp/__init__.py", "myapp/views.py":
         (tmp_path / file).touch()
@@ -161,11 +161,11 @@ def created(grant, *names):
     return done
 
 
-@pytest.mark.parametrize("name", ["html", "tool", "myapp", "myapp/views", "results", "myapp/uploads"])
+@pytest.mark.parametrize("name", ["html", "tool", "myapp", "myapp/views", "outbox", "myapp/uploads"])
 def test_only_a_folder_with_the_name_of_a_module_cannot_become_a_package(script_folder, name):
     names = ["page.py", "__init__.py", "__init__.abi3.so", "__pycache__"]
     assert created(script_folder / name, *names) == (
-        names if name in {"results", "myapp/uploads"} else names[:1]
+        names if name in {"outbox", "myapp/uploads"} else names[:1]
     )
 
 
@@ -212,7 +212,7 @@ def test_volume_from_which_the_host_imports_has_only_plain_writable_folders(scri
     for inside in "", "html", "myapp/uploads", "__pycache__", "x.dist-info", "missing":
         with pytest.raises(LocalError, match="ask the node's operator"):
             VolumeServer(script_folder, Path(inside).parts).open_directory("/v")
-    assert created(VolumeServer(script_folder, ("results", "new")).open_directory("/v").host, "file") == [
+    assert created(VolumeServer(script_folder, ("outbox", "new")).open_directory("/v").host, "file") == [
         "file"
     ]
 
