@@ -26,11 +26,9 @@ def told(life):
     return [(each.kind, each.kept, each.detail) for each in life.losses.pending]
 
 
-@pytest.mark.parametrize(
-    ("saving", "action"), [(Saving.NEVER, Action.EXPIRE), (Saving.WHEN_IDLE, Action.SLEEP)]
-)
-def test_session_is_idle_only_after_its_last_request(saving, action):
-    life = awake(saving, 10.0)
+def test_session_is_idle_only_after_its_last_request():
+    life = awake(Saving.NEVER, 10.0)
+    action = Action.EXPIRE
     life.begin_use(1.0)
     assert (life.next_deadline(QUIET), life.next_action(500.0, QUIET)) == (math.inf, None)
     life.end_use(500.0)
@@ -74,7 +72,7 @@ def test_files_of_an_unnamed_session_expire_and_one_loss_says_so():
 
 @pytest.mark.parametrize("files", [Kept.FILES, None])
 def test_crash_that_the_saved_state_also_shows_is_one_loss(files):
-    life = after_crash(Saving.WHEN_IDLE, files)
+    life = after_crash(Saving.CHECKPOINTS, files)
     life.woke(1.0, [Loss(LossKind.CRASH, Kept.FILES)])
     assert (life.state, told(life)) == (State.AWAKE, [("restart", "files", "it exited")])
     life.fell_asleep()

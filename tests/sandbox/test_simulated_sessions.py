@@ -7,7 +7,7 @@ import random
 from types import SimpleNamespace
 
 import pytest
-from fake_interpreter import FakeFiles, FakeInterpreter
+from fake_interpreter import FakeFiles, FakeInterpreter, saved_state
 from virtual_time import run
 
 from wetware.errors import BrokenError, LimitError, WetwareError
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.search
 
 
 class Name(Place):
-    saving = Saving.WHEN_IDLE
+    saving = Saving.CHECKPOINTS
     saved, is_held, is_full = None, False, False
 
     def __init__(self, delay):
@@ -114,6 +114,7 @@ class World:
                 await self.attempt(self.upload)
 
         async with self.owner.requests:
+            await self.owner.give_turn_to_save()
             await self.owner.wake(has_turn=True)
             await self.owner.run({"source": code}, None)
 
@@ -158,13 +159,48 @@ class World:
         assert all(each.ended for each in self.processes)
 
 
-@pytest.mark.seeds(range(300), quick=10)
-@pytest.mark.parametrize("is_named", [False, True])
-def test_random_history_keeps_all_files_and_reports_each_loss_once(seed, is_named, monkeypatch):
+@pytest.fixture
+def virtual_clock(monkeypatch):
     for module in owner, requests:
         monkeypatch.setattr(
             module, "time", SimpleNamespace(monotonic=lambda: asyncio.get_running_loop().time())
         )
+
+
+@pytest.mark.usefixtures("virtual_clock")
+@pytest.mark.parametrize(("pause", "has_thread"), [(0, False), (5, False), (5, True)])
+def test_named_session_in_use_is_saved_within_a_minute(pause, has_thread):
+    async def code(process):
+        process.files = process.variables = process.files + 1
+        process.has_thread = has_thread
+        changes.append(asyncio.get_running_loop().time())
+        await asyncio.sleep(1)
+
+    async def play():
+        world.owner.life.set_idle(600)
+        await world.owner.start()
+        for _ in range(200):
+            async with world.owner.requests:
+                await world.owner.give_turn_to_save()
+                await world.owner.wake(has_turn=True)
+                await world.owner.run({"source": code}, None)
+            if pause:
+                await asyncio.sleep(pause)
+            old = sum(each < asyncio.get_running_loop().time() - 60 for each in changes)
+            saved = world.place.saved or saved_state()
+            assert saved.files >= old
+            assert has_thread or saved.variables >= old
+        assert (len(world.processes), world.owner.life.losses.pending) == (1, ())
+        await world.owner.close()
+
+    world, changes = World(0, is_named=True), []
+    run(play())
+
+
+@pytest.mark.usefixtures("virtual_clock")
+@pytest.mark.seeds(range(300), quick=10)
+@pytest.mark.parametrize("is_named", [False, True])
+def test_random_history_keeps_all_files_and_reports_each_loss_once(seed, is_named):
     world = World(seed, is_named)
     run(world.play())
     if is_named:

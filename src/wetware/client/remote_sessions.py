@@ -65,7 +65,7 @@ class RemoteFiles:
         """Do nothing: a result must have its files after the connection has closed."""
 
     def mark_saved(self, _snapshot: SavedSession) -> None:
-        """Do nothing: a client saves a process only to end it."""
+        """Do nothing: the node takes note of a checkpoint itself."""
 
 
 class RemoteSessions:

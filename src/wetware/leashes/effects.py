@@ -83,7 +83,7 @@ EFFECTS: Final = {
     "host_object:GuestCalls": "takeReply setIdle",
     "host_object:HostObject": "call",
     "http:Requester,LoopbackGrants": "request get>request post>request narrowed* grantsLoopback",
-    "kept:HeldSession": "save end confirm",
+    "kept:HeldSession": "save end confirm checkpoint",
     "kept:KeptSandbox sandbox:Sandbox,Ports": (
         "keepFiles>file timer connect>file,start "
         "file start>file run>file,start info setTimeout>kill pause resume save kill fork commands attach"

@@ -85,6 +85,10 @@ interface HeldSession {
   # Fails if the name was taken or deleted. While the node cannot tell, it freezes `process`, and this call waits a
   # few seconds. A node that stops saves `process`, or else `files` (from `Sandbox.keepFiles`; may be null).
   # It also fails if `process` has another directory than before as a writable volume. `warnings` is like `losses`.
+
+  checkpoint @3 (state :Core.State) -> ();
+  # Replace the saved state while the confirmed process continues. If `state` is null, save its current files,
+  # with the variables of the last save. It does not wait for a slow bucket, whose error the next call reports.
 }
 
 struct File {

@@ -538,6 +538,15 @@ class HeldSession_ConfirmResults(_rt.StructReader, size=(1, 1), id=0xb0fce307ae2
 class HeldSession_ConfirmResults_Builder(HeldSession_ConfirmResults, _rt.StructBuilder): __slots__ = ()
 class HeldSession_ConfirmResults_Promise(_rt.PendingCall[HeldSession_ConfirmResults]): __slots__ = ()
 
+class HeldSession_CheckpointParams(_rt.StructReader, size=(0, 1), id=0x81a13d62ec01c74f):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "HeldSession_CheckpointParams_Builder"
+    state: _rt.Interface[core_capnp.State, core_capnp.State_Server] = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[HeldSession_CheckpointParams_Fields]) -> HeldSession_CheckpointParams_Builder:
+        return _rt.new_message(HeldSession_CheckpointParams_Builder, fields)
+class HeldSession_CheckpointParams_Builder(HeldSession_CheckpointParams, _rt.StructBuilder): __slots__ = ()
+
 class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     """Releasing this capability ends the lease."""
     __slots__ = ()
@@ -547,6 +556,8 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
     EndResults: _rt.TypeAlias = "HeldSession_EndResults"
     ConfirmParams: _rt.TypeAlias = "HeldSession_ConfirmParams"
     ConfirmResults: _rt.TypeAlias = "HeldSession_ConfirmResults"
+    CheckpointParams: _rt.TypeAlias = "HeldSession_CheckpointParams"
+    CheckpointResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "HeldSession_Server"
     @_rt.method(0)
     def save(self, **params: _rt.Unpack[HeldSession_SaveParams_Fields]) -> HeldSession_SaveResults_Promise:
@@ -565,6 +576,12 @@ class HeldSession(_rt.Client, id=0xdbe1a27afe3bb4ab):
         It also fails if `process` has another directory than before as a writable volume. `warnings` is like `losses`.
         """
         ...
+    @_rt.method(3)
+    def checkpoint(self, **params: _rt.Unpack[HeldSession_CheckpointParams_Fields]) -> _rt.Empty_Promise:
+        """Replace the saved state while the confirmed process continues. If `state` is null, save its current files,
+        with the variables of the last save. It does not wait for a slow bucket, whose error the next call reports.
+        """
+        ...
 class HeldSession_Server(_rt.Server, client=HeldSession):
     __slots__ = ()
     @_rt.abstractmethod
@@ -580,6 +597,10 @@ class HeldSession_Server(_rt.Server, client=HeldSession):
         self, *, process: process_capnp.Process, files: core_capnp.State, timeout: float,
         context: _rt.CallContext,
     ) -> _rt.Returns[HeldSession_ConfirmResults, HeldSession_ConfirmResults_Fields]: ...
+    @_rt.abstractmethod
+    async def checkpoint(
+        self, *, state: core_capnp.State, context: _rt.CallContext,
+    ) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class File(_rt.StructReader, size=(0, 2), id=0x8a6549e581bed3e1):
     __slots__ = ()
@@ -718,6 +739,9 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     HeldSession_ConfirmResults_Fields = _rt.TypedDict("HeldSession_ConfirmResults_Fields", {
         "frozen": "bool", "warnings": "_rt.Bytes",
+    }, total=False)
+    HeldSession_CheckpointParams_Fields = _rt.TypedDict("HeldSession_CheckpointParams_Fields", {
+        "state": "core_capnp.State | core_capnp.State_Server | None",
     }, total=False)
     File_Fields = _rt.TypedDict("File_Fields", {"name": "_rt.Bytes", "content": "_rt.Bytes"}, total=False)
     Outcome_Fields = _rt.TypedDict("Outcome_Fields", {

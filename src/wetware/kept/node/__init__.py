@@ -11,5 +11,5 @@ of `steps.py`.
 
 A claim is held under the lease in `work/node/node_lease.py`. `claim_guard.py` freezes a sandbox while another
 node may have taken it over. `stranded.py` reads the files of one that may no longer wake. `held_session.py`
-holds the name of a remote client's `keep=`.
+holds the name of a remote client's `keep=`, and `held_checkpoints.py` saves that session while it runs.
 """

@@ -7,6 +7,7 @@ import contextlib
 import logging
 import time
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import release
@@ -14,6 +15,7 @@ from wetware.capnp.rpc.vat import local
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
 from wetware.host.process_capability import ProcessFacade
 from wetware.kept.node.access import NAMED_MARK
+from wetware.kept.node.held_checkpoints import Checkpoints
 from wetware.kept.node.last_snapshot import last_snapshot
 from wetware.kept.node.ledger import Address, Claim, Entry, FencedError, Record
 from wetware.kept.records import NoSandboxError, new_id, timeout_from_wire
@@ -99,6 +101,7 @@ class _HeldSession(wire.HeldSession_Server):
         self._saving, self._last_cid = asyncio.Lock(), ""
         self._process: Process | None = None
         self._files: Callable[[], Awaitable[SavedSession]] | None = None
+        self._checkpoints: Checkpoints | None = None
         self._postponed: SavedSession | None = None  # a last save that waits for the bucket
         self._timeout = entry.record.timeout
         self._record = entry.record
@@ -149,6 +152,7 @@ class _HeldSession(wire.HeldSession_Server):
         if not self._stopping.is_set():  # the last save needs the lease, which ends with the node
             self._keeper.unguard(self._guard)
             self._process = self._files = self._postponed = None
+            self._end_checkpoints()
             release(self._lease.capability)
 
     async def _renew_lease(self) -> HeldLease:
@@ -174,7 +178,12 @@ class _HeldSession(wire.HeldSession_Server):
         if not isinstance(found := local(process), ProcessFacade) or not found.is_of(self._access.account):
             raise LocalError("cannot keep the session: use a process of this account on this node")
         warnings = Losses() if found.process is self._process else await self._bind(found.process)
+        if found.process is not self._process:
+            self._end_checkpoints()
         self._process, self._files = found.process, _snapshot_of(files) if files else None
+        if files and self._checkpoints is None:
+            store = partial(self._store_checkpoint, found.process)
+            self._checkpoints = Checkpoints(found.process, local(files).running_files, store)
         self._timeout, self._is_confirmed = timeout_from_wire(timeout), True
         if not (keeper.lease.is_confirmed and guard.thawed.is_set()):
             guard.freeze()
@@ -220,8 +229,31 @@ class _HeldSession(wire.HeldSession_Server):
                 raise BrokenError(
                     f"{error}. The node keeps the session, and saves it when the bucket is back"
                 ).with_code(NOT_REPLICATED) from None
-            self._process = self._files = self._postponed = None  # a client saves a process only to end it
+            self._process = self._files = self._postponed = None  # its process ends
+            self._end_checkpoints()
             return {"cid": cid}
+
+    async def checkpoint(self, *, state: State, context: object) -> None:
+        has_bucket = self._open_keeper().ledger.sessions.bucket is not None
+        snapshot = await _snapshot_of(state)() if state else None
+        if self._checkpoints is not None:
+            await self._checkpoints.save(snapshot, has_bucket=has_bucket)
+
+    async def _store_checkpoint(self, process: Process, snapshot: SavedSession) -> None:
+        def change(record: Record) -> Record:
+            return replace(record, files_saved=record.saved) if snapshot.files_are_newer else record
+
+        async with self._saving:
+            is_outdated = process is not self._process or self._postponed is not None or self._last_cid
+            if not is_outdated:
+                await self._open_keeper().ledger.save(
+                    self._claim, snapshot, lambda each: change(each.with_timeout(self._timeout))
+                )
+
+    def _end_checkpoints(self) -> None:
+        if self._checkpoints is not None:
+            self._checkpoints.release()
+            self._checkpoints = None
 
     async def end(self, *, delete: bool = False, context: object) -> wire.HeldSession_EndResults_Fields:
         ledger = self._open_keeper().ledger

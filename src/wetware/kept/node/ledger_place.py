@@ -59,6 +59,7 @@ class LedgerPlace(Place):
     """
 
     saving = Saving.CHECKPOINTS
+    has_record = True
     process: Process
 
     def __init__(

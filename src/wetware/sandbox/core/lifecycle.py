@@ -62,7 +62,6 @@ class Saving(Enum):
     """When a session is saved without being asked."""
 
     NEVER = auto()
-    WHEN_IDLE = auto()
     CHECKPOINTS = auto()
     """When idle, and also while it is in use."""
 
@@ -287,7 +286,7 @@ class Lifecycle:
 
     def failed(self, action: Action, now: float, *, is_busy: bool = False) -> None:
         """Report that an action has failed; with `is_busy`, only because of running work."""
-        if self.saving is not Saving.CHECKPOINTS:
+        if self.saving is Saving.NEVER:
             self.last_used = now  # it is tried again after the same idle time
             if not is_busy:  # or each request that wants a new process would try a whole save
                 self._back_off(now)
@@ -322,8 +321,6 @@ class Lifecycle:
             self.report(loss if own is None else replace(own, kept=loss.kept, saved=loss.saved))
         self.last_used, self.has_rescued_files, self._last_restart = now, False, 0
         self._files_due = now + CHECKPOINT_SECONDS
-        if self.saving is not Saving.CHECKPOINTS:  # its snippets are not counted as changes
-            self.note_change(now)
         if self.state is not State.CLOSED:
             self.state = State.AWAKE
 

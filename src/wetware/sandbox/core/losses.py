@@ -89,6 +89,10 @@ class Loss:
         number = _FIRST_TEXT_NUMBER | zlib.crc32(f"{kept}{text}".encode(errors="replace"))
         return cls(LossKind.TEXT, kept, text[:MAX_NOTICE_LENGTH], number=number)
 
+    def with_only_files_saved(self) -> Self:
+        """Return this loss, given that the last save has renewed only the files."""
+        return replace(self, kept=Kept.LAST_SAVE_OF_FILES) if self.kept is Kept.LAST_SAVE else self
+
     @property
     def is_warning(self) -> bool:
         """Whether the variables and files can be taken to be whole, so that no request needs to fail."""

@@ -3,7 +3,7 @@
 Invariants:
 
 1. Only one session at a time can use a name: two would overwrite each other's snapshots.
-2. If this program ends without a save, the name's next user is told that it is back at the last one.
+2. If this program ends while the session runs, the name's next user is told that it is back at its last save.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, cast
 
+from wetware.errors import LocalError
 from wetware.sandbox.core.lifecycle import Save, Saving
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
 from wetware.sandbox.session.launcher import Origin
@@ -21,6 +22,7 @@ from wetware.sandbox.snapshots.session_index import NoSessionError, SessionLock
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.sandbox.session.running_interpreter import RunningInterpreter
     from wetware.sandbox.snapshots.saved import SavedSession
     from wetware.sandbox.snapshots.session_store import SessionStore
     from wetware.sandbox.spawner import Spawner
@@ -31,7 +33,7 @@ __all__ = ["LocalName"]
 class LocalName(Place):
     """A name in a node's saved sessions. `expires` is how long an unused session is retained."""
 
-    saving = Saving.WHEN_IDLE
+    saving = Saving.CHECKPOINTS
 
     def __init__(self, node: Spawner, name: str, expires: float | str | None) -> None:
         self._node = node
@@ -71,14 +73,19 @@ class LocalName(Place):
         )
         return origin._replace(losses=[loss])
 
-    async def attach(self, _running: object, losses: Sequence[Loss]) -> Sequence[Loss]:
+    async def attach(self, running: RunningInterpreter, losses: Sequence[Loss]) -> Sequence[Loss]:
+        self._has_ended = running.steps.streams.exit.done
         self._mark(unsaved=True)
         return losses
 
-    async def store(self, snapshot: SavedSession | None, _then: Then, _save: Save | None) -> None:
-        assert snapshot is not None, "only a session with checkpoints counts as unchanged"
-        await self._store.keep(snapshot, self._name, expires=expiry_time(self._expires))
-        self._mark(unsaved=False)
+    async def store(self, snapshot: SavedSession | None, then: Then, _save: Save | None) -> None:
+        assert snapshot is not None, "only a place with a record gets no snapshot"
+        is_checkpoint = then is Then.RUN and not self._has_ended()
+        try:
+            await self._store.keep(snapshot, self._name, expires=expiry_time(self._expires))
+        except OSError as error:
+            raise LocalError(f"cannot save {self}: {error.strerror}; check the data directory") from error
+        self._mark(unsaved=is_checkpoint)
 
     async def release(self, then: Then) -> None:
         if then is Then.RESET:  # or the loss would be reported twice

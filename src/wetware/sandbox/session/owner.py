@@ -22,7 +22,7 @@ import contextlib
 import logging
 import math
 import time
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.uninterrupted import uninterrupted
@@ -100,6 +100,7 @@ class SessionOwner:
         self._launch = launch
         self._background = background
         self._timer: asyncio.TimerHandle | None = None
+        self._timer_due = math.inf
         self._running: RunningInterpreter | None = None
         self._former_exit: ExitReason | None = None  # of the last process, while there is none
         self._files: FileState = Untracked()
@@ -138,8 +139,9 @@ class SessionOwner:
     async def _start_from(self, origin: Origin, *, is_stored: bool = True) -> None:
         running, start = await self._launch(origin)
         losses = origin.losses
-        # A name has no record of losses. Only the files, being newer than the variables, show a crash.
-        if self.life.saving is Saving.WHEN_IDLE and start is not None and start.files_are_newer:
+        is_named = self.life.saving is not Saving.NEVER and not self.place.has_record
+        if is_named and start is not None and start.files_are_newer:
+            losses = [each.with_only_files_saved() for each in losses]
             losses = losses or [Loss(LossKind.CRASH, kept_in(start))]
         try:
             losses = await self.place.attach(running, losses)
@@ -250,6 +252,7 @@ class SessionOwner:
         """Run a snippet in the current process, and replace that if it ends. The caller has the turn."""
         running = self.running
         request["name"] = f"<snippet {self.life.count_snippet()}>"
+        self.life.note_change(time.monotonic())
         is_restart = request["source"] == "%restart"
         if is_restart:  # an old or a damaged interpreter cannot ask for it
             request |= {"source": PACKAGES_SOURCE, "quiet": True}
@@ -509,7 +512,7 @@ class SessionOwner:
         is_captured = False
         try:
             async with self._saving():
-                if life.changed_at is None and await self.changed_files() is not None:
+                if life.changed_at is None and (not self.place.has_record or await self._has_changed_files()):
                     life.note_change(save.begun)  # tasks and threads also write between requests
                 snapshot = None if life.changed_at is None else await self.running.snapshot(force=force)
                 is_captured = True
@@ -550,10 +553,10 @@ class SessionOwner:
             self.set_timer()
 
     async def save_files(self) -> SavedSession | None:
-        """Save and return the files, with the variables of the last save, whatever the code is doing."""
+        """Save the files with the variables of the last save, whatever runs. Return them, if it can."""
         begun = time.monotonic()
         async with self._saving():
-            files = await latest_files(self._files)
+            files = None if await self.place.store_running_files() else await latest_files(self._files)
             if self._is_unsaved(files):
                 self.life.note_change(begun)
                 await self._store(files, Then.RUN, None)
@@ -561,20 +564,15 @@ class SessionOwner:
         return files
 
     async def _store_files(self, files: SavedSession | None, then: Then = Then.RUN) -> None:
-        if self._is_unsaved(files):
+        if files is not None and (not self.place.has_record or self._is_unsaved(files)):
             async with self._saving():
                 await self._store(files, then, None)
 
-    async def changed_files(self) -> SavedSession | None:
-        """Return the current files with the variables of the last save, or None if that has these files."""
-        files = await latest_files(self._files)
-        return files if self._is_unsaved(files) else None
+    async def _has_changed_files(self) -> bool:
+        return self._is_unsaved(await latest_files(self._files))
 
     def _is_unsaved(self, files: SavedSession | None) -> bool:
-        if files is None:
-            return False
-        # Other places need even unchanged files: memory has no others, and a name shows a crash by them.
-        return self.life.saving is not Saving.CHECKPOINTS or differs_from_last_save(self._files, files)
+        return files is not None and differs_from_last_save(self._files, files)
 
     async def _store(self, snapshot: SavedSession | None, then: Then, save: Save | None) -> None:
         await self.place.store(snapshot, then, save)
@@ -611,20 +609,29 @@ class SessionOwner:
 
     def set_timer(self) -> None:
         """Plan the next round of saves, after an event of `life`."""
-        # An idle time only moves later, and leaving the timer alone makes each snippet faster.
+        # Leaving the timer alone makes each snippet faster. An idle time only moves later.
         is_planned = self._timer is not None or self.life.idle == math.inf
-        if is_planned and self.life.state is State.AWAKE and self.life.saving is not Saving.CHECKPOINTS:
+        if is_planned and self.life.state is State.AWAKE and self.life.saving is Saving.NEVER:
             return
+        due = self.life.next_deadline(self.activity())
         if self._timer is not None:
+            if due == self._timer_due:
+                return
             self._timer.cancel()
-        delay = self.life.next_deadline(self.activity()) - time.monotonic()
-        self._timer = (
-            asyncio.get_running_loop().call_later(delay, self._on_timer) if delay < math.inf else None
-        )
+        self._timer_due, delay = due, due - time.monotonic()
+        self._timer = asyncio.get_running_loop().call_later(delay, self._on_timer) if due < math.inf else None
 
     def _on_timer(self) -> None:
         self._timer = None
         self._background(self.place.run_round(self.make_due_saves, self.lock))
+
+    async def give_turn_to_save(self) -> None:
+        """Make a checkpoint that is due. One snippet after another would leave its timer no turn."""
+        is_due = self.life.saving is not Saving.NEVER and self.life.is_save_due(
+            time.monotonic(), self.activity()
+        )
+        if is_due:
+            await uninterrupted(self.place.run_round(partial(self.make_due_saves, has_turn=True), self.lock))
 
     async def make_due_saves(self, *, has_turn: bool = False) -> None:
         """Carry out one round of the actions that are due. The caller holds `lock`."""
@@ -645,8 +652,6 @@ class SessionOwner:
                 await self.save(Then.SLEEP if action is Action.SLEEP else Then.RUN)
         except WetwareError as error:
             is_busy = error.error_code == SandboxBusyError.error_code
-            if is_busy and self.life.saving is Saving.WHEN_IDLE:  # not even its files are saved meanwhile
-                _log.warning("cannot save %s, so it keeps running: %s", self.place, error)
             self.life.failed(action, time.monotonic(), is_busy=is_busy)
         else:
             self.life.succeeded(action)

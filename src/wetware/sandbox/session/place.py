@@ -42,9 +42,12 @@ class Place(Protocol):
 
     Attributes:
         saving: When the owner must save without being asked.
+        has_record: Whether a record says how the last process has ended. Otherwise only the saved state does:
+            a process that ends in order is always saved whole, and a crash leaves newer files.
     """
 
     saving: Saving
+    has_record: bool = False
 
     async def open(self) -> Origin:
         """Get the right to the session, unless this object has it, and return the saved state.
@@ -58,6 +61,10 @@ class Place(Protocol):
 
     async def store(self, snapshot: SavedSession | None, then: Then, save: Save | None, /) -> None:
         """Replace the saved state, unless it is unchanged (None). Without `save`, only the files are new."""
+
+    async def store_running_files(self) -> bool:
+        """Save the files of a running process, if only this place can read them. Otherwise return False."""
+        return False
 
     async def release(self, then: Then, /) -> None:
         """Take note that the session has no process, and give up what it then does not need."""

@@ -101,7 +101,9 @@ class SessionStates:
             saved = await given.wait_for_snapshot()
         files = await self._store.keep_files(process, saved, limits)
 
-        return _SnapshotCapability(self._store, self._files_at_exit(process, files), check)
+        state = _SnapshotCapability(self._store, self._files_at_exit(process, files), check)
+        state.running_files = weakref.ref(files)
+        return state
 
     async def with_new_modules(
         self, process: Process, state: wire.State, check: Callable[[], None]
@@ -152,15 +154,17 @@ def state_of(store: SessionStore, saved: SavedSession) -> State_Server:
 class _SnapshotCapability(State_Server):
     """The capability for one snapshot, which is available once `task` finishes.
 
-    `check` raises once the holder's access is revoked.
+    `check` raises once the holder's access is revoked. If the snapshot is that of a process's end,
+    `running_files` returns its files until then.
     """
 
-    __slots__ = ("_check", "_store", "_stored_session", "is_nodes_own", "task")
+    __slots__ = ("_check", "_store", "_stored_session", "is_nodes_own", "running_files", "task")
 
     def __init__(
         self, store: SessionStore, finding: Coroutine[Any, Any, SavedSession], check: Callable[[], None]
     ) -> None:
         self.is_nodes_own = False
+        self.running_files: Callable[[], LocalFiles | None] = lambda: None
         self._check = check
         self._store = store
         self._stored_session: SavedSession | None = None
