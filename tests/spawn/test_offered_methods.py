@@ -1,13 +1,16 @@
 """Which methods a granted object offers, with the records of real frameworks."""
 
+import configparser
 import dataclasses
 import functools
 import importlib
 import queue
 import sys
 from contextlib import closing
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Literal, NamedTuple, final
+from unittest.mock import Mock
 
 import pydantic
 import pytest
@@ -210,18 +213,15 @@ async def test_no_snippet_learns_the_secret_field_of_a_record(node, request, fra
 
 
 @pytest.mark.guarantee("granted-objects")
-async def test_only_offers_a_method_of_the_framework(node, caplog):
+async def test_only_offers_a_method_of_the_framework(node):
     class Settings(pydantic.BaseModel):
         name: str = "ada"
 
     for grant in (exported, leash):
         held = grant(Settings(), only=["model_dump"])
         assert (await node.run("await it.model_dump()", capabilities={"it": held})).value == {"name": "ada"}
-    assert "only=" not in caplog.text
     with pytest.raises(LocalError, match="only="):
         exported(Settings())
-    assert "model_dump, " in caplog.text
-    assert "only=" in caplog.text
 
 
 def test_named_tuple_cannot_be_searched():
@@ -234,7 +234,7 @@ def test_named_tuple_cannot_be_searched():
 
 
 @pytest.mark.guarantee("granted-objects")
-def test_listing_methods_evaluates_no_descriptor(caplog):
+def test_listing_methods_evaluates_no_descriptor():
     evaluated = []
 
     class Lazy:
@@ -257,29 +257,42 @@ def test_listing_methods_evaluates_no_descriptor(caplog):
 
     assert list(exported(Shop).functions) == ["fixed", "memo", "of_class", "plain", "single", "static"]
     assert evaluated == []
-    assert "may be fields: lazy;" in caplog.text
     assert exported(Shop, only=["lazy"]).functions == {"lazy": print}
 
 
+@pytest.mark.guarantee("granted-objects")
 @pytest.mark.parametrize("decorate", [final, dataclasses.dataclass])
-def test_other_object_keeps_inherited_methods_with_one_warning(caplog, decorate):
+@pytest.mark.parametrize("base", [queue.Queue, configparser.ConfigParser, dict, pytest.MonkeyPatch])
+def test_object_offers_no_method_of_a_library(caplog, decorate, base):
     @decorate
-    class Inbox(Greeter, queue.Queue):
-        __qualname__ = decorate.__name__  # each name has one warning
+    class Inbox(Greeter, base):
+        copy_file = staticmethod(Path.copy)
 
         def put(self): ...
 
-    exported(Inbox, only=["get"])
-    exported(Greeter)
-    exported(functools.partial(max, 1))
+    for grant in (exported, as_capability, offered_capability):
+        assert list(grant(Inbox()).functions) == ["hello", "put"]
     assert not caplog.messages
-    for grant in (exported, offered_capability):
-        assert {"get", "put", "hello"} < grant(Inbox()).functions.keys()
-    [warning] = caplog.messages
-    assert "empty, full, get, get_nowait, join, put_nowait, " in warning
-    assert "only=" in warning
+
+
+@pytest.mark.guarantee("granted-objects")
+@pytest.mark.parametrize(("thing", "name"), [(Path(), "exists"), (queue.Queue(), "put"), ({}, "get")])
+def test_object_of_the_standard_library_needs_only(thing, name):
+    with pytest.raises(LocalError, match=r"no method of its own .* `exported\(\.\.\., only="):
+        exported(thing)
+    with pytest.raises(LocalError, match="name it in `only`"):
+        exported(thing, max_calls={name: 1})
+    assert list(exported(thing, only=[name]).functions) == [name]
     with pytest.raises(LocalError, match="not a capability"):
-        offered_capability(queue.Queue())
+        offered_capability(thing)
+
+
+def test_only_can_name_the_call_of_an_object():
+    assert list(exported(Mock(), only=["__call__"]).functions) == [""]
+
+
+def test_object_of_a_library_offers_that_librarys_methods():
+    assert "setenv" in exported(pytest.MonkeyPatch()).functions
 
 
 def test_installed_record_offers_the_methods_of_its_own_distribution(tmp_path, monkeypatch):
@@ -315,7 +328,9 @@ def test_installed_record_offers_the_methods_of_its_own_distribution(tmp_path, m
 def test_record_of_a_library_withholds_the_methods_of_its_base(monkeypatch, module, name, bases, method):
     monkeypatch.setitem(sys.modules, "shop_sdk", SimpleNamespace(__file__="/site-packages/shop_sdk.py"))
     base = type(name, bases, {"__module__": module, method: lambda _: ROW})
-    assert list(exported(type("User", (Greeter, base), {"__module__": "shop_sdk"})).functions) == ["hello"]
+    members = {"__module__": "shop_sdk", "hello": lambda _: None}
+    members["hello"].__module__ = "shop_sdk"
+    assert list(exported(type("User", (base,), members)).functions) == ["hello"]
 
 
 @pytest.mark.parametrize(

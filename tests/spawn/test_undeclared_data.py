@@ -1,18 +1,28 @@
-"""Hints are found in base classes, callbacks and generators. Data beyond a hint is sent with a warning."""
+"""Hints are found in base classes, callbacks and generators. Data beyond a hint is never sent."""
 
 import asyncio
 import sqlite3
-from collections import Counter
+from array import array
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
-from datetime import date
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
 from enum import Enum
+from fractions import Fraction
 from functools import partial, update_wrapper
-from itertools import count
-from typing import Annotated, Any, Generic, NamedTuple, Protocol, TypedDict, TypeGuard, TypeVar
+from ipaddress import ip_network
+from pathlib import Path
+from time import gmtime
+from types import SimpleNamespace
+from typing import Annotated, Any, Generic, NamedTuple, NotRequired, Protocol, TypedDict, TypeGuard, TypeVar
+from uuid import UUID
+from zoneinfo import ZoneInfo
 
+import pydantic
 import pytest
+import typing_extensions
 from plain_calls import proxy_of
 from tool_calls import call_tool, tools_with
 
@@ -24,7 +34,6 @@ from wetware.spawn.calls.undeclared_data import outline_of
 T = TypeVar("T")
 ROW = {"name": "ada", "password": "CANARY"}
 SHORT = {"name": "ada"}
-NUMBERS = count()
 Json = dict[str, "Json"] | list["Json"] | str
 
 
@@ -56,6 +65,37 @@ class Page:
     owner: PublicDict
 
 
+class Sparse(TypedDict):
+    name: str
+    born: "NotRequired[date]"
+    _id: NotRequired[int]
+
+
+class Open(typing_extensions.TypedDict, extra_items=PublicDict):
+    name: str
+
+
+class Event: ...
+
+
+@dataclass
+class Click(Event):
+    password: str
+
+
+class Account(pydantic.BaseModel):
+    name: str
+    password: str
+
+
+class Priced(pydantic.BaseModel):
+    price: Annotated[int, pydantic.PlainSerializer(lambda cents: {"cents": cents})]
+
+
+class Stamped(pydantic.BaseModel):
+    name: Annotated[str, pydantic.PlainSerializer(str.upper, when_used="json")]
+
+
 class Corner(Enum):
     ORIGIN = (0, 0)
 
@@ -68,50 +108,109 @@ def returning(value, hint):
         return value
 
     function.__annotations__["return"] = hint
-    function.__qualname__ = f"function_{next(NUMBERS)}"
     return function
 
 
-def called(granted, method="", *, typed=False, times=1):
+def called(granted, method="", *, typed=False):
     async def main():
         proxy = proxy_of(exported(granted), typed=typed)
-        return [await (getattr(proxy, method) if method else proxy)() for _ in range(times)][-1]
+        return await (getattr(proxy, method) if method else proxy)()
 
     return asyncio.run(main())
 
 
-def only_warning(caplog):
-    (message,) = caplog.messages
-    assert "CANARY" not in message
-    return message
+def refusal(caplog, call):
+    """Return the log of a call that must fail for its result. Neither the caller nor the log gets data."""
+    with pytest.raises(RuntimeError) as raised:
+        call()
+    assert "CANARY" not in f"{raised.value} {caplog.records[0].exc_info[1]}"
+    return caplog.text
 
 
 @pytest.mark.guarantee("host-results")
 @pytest.mark.parametrize("typed", [False, True])
 @pytest.mark.parametrize(
-    ("hint", "value", "name"),
+    ("hint", "value", "sent"),
     [
-        (PublicDict, ROW, "value.password"),
-        (PublicDict | None, ADA, "value.password"),
-        (Annotated[PublicDict, []], ROW, "value.password"),
-        (PublicTuple, ("ada", "CANARY"), "value[1:]"),
-        (Named, ADA, "value.password"),
-        (None, ADA, "value.name, value.password"),
-        (bool, ["CANARY"], "value[0:]"),
-        (list[str], [ADA], "value[*].name, value[*].password"),
-        (dict[str, PublicDict], {"CANARY": ROW}, "value[*].password"),
-        (tuple[int, PublicDict], (1, ROW), "value[1].password"),
-        (Page, Page(ROW), "value.owner.password"),
-        (PublicDict, {"name": ROW}, "keys of value.name"),
-        (list[PublicDict], [SHORT] * 30_000 + [ROW], "value[*].password"),
-        (PublicDict, ROW | {"born": date(1815, 12, 10)}, "value.born, value.password"),
+        (PublicDict, ROW, SHORT),
+        (PublicDict, OrderedDict(ROW), SHORT),
+        (PublicDict, SimpleNamespace(**ROW), SHORT),
+        (PublicDict, Account(**ROW), SHORT),
+        (PublicDict | None, ADA, SHORT),
+        (PublicDict | dict[str, str], ROW, SHORT),
+        (Annotated[PublicDict, []], ROW, SHORT),
+        (Sparse, ROW, SHORT),
+        (Sparse, ADA, SHORT),
+        (Sparse, ROW | {"_id": 1}, SHORT | {"_id": 1}),
+        (Open, SHORT | {"boss": ROW}, SHORT | {"boss": SHORT}),
+        (dict[str, PublicDict], {"ada": ROW}, {"ada": SHORT}),
+        (list[PublicDict], [SHORT] * 20_000 + [ROW], [SHORT] * 20_001),
+        (PublicDict, ROW | {"born": date(1815, 12, 10)}, SHORT),
+        (None, ADA, None),
+        ("None", "CANARY", None),
     ],
 )
-def test_undeclared_data_is_sent_with_one_warning(hint, value, name, typed, caplog):
+def test_hint_selects_what_it_describes(hint, value, sent, typed, caplog):
+    assert called(returning(value, hint), typed=typed) == sent
+    assert caplog.messages == []
+
+
+@pytest.mark.guarantee("host-results")
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize(
+    ("hint", "value", "sent"),
+    [
+        (Named, ADA, SHORT),
+        (Page, Page(ROW), {"owner": SHORT}),
+        (tuple[int, PublicDict], (1, ROW), [1, SHORT]),
+    ],
+)
+def test_hint_selects_inside_records_and_tuples(hint, value, sent, typed):
+    assert wetware.plain(called(returning(value, hint), typed=typed)) == sent
+
+
+@pytest.mark.guarantee("host-results")
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize(
+    ("hint", "value"),
+    [
+        (PublicTuple, ("ada", "CANARY")),
+        (tuple[str], ("ada", "CANARY")),
+        (bool, ["CANARY"]),
+        (list[str], [ADA]),
+        (list[str], {"CANARY": 1}),
+        (list[str], ["ada"] * 20_000 + [ROW]),
+        (PublicDict, {"CANARY": 1}),
+        (PublicDict, {"name": ROW}),
+        (Event, Click("CANARY")),
+        (wetware.Large[list[str]], wetware.Large([ROW])),
+        *((hint, "CANARY") for hint in (Public | None, PublicDict, list[str])),
+    ],
+)
+def test_value_of_another_shape_fails_the_call_and_the_log_names_the_function(hint, value, typed, caplog):
     function = returning(value, hint)
-    assert "CANARY" in repr(called(function, typed=typed, times=2))
-    assert f"{function.__qualname__} has sent" in only_warning(caplog)
-    assert f"({name})" in only_warning(caplog)
+    assert function.__qualname__ in refusal(caplog, lambda: called(function, typed=typed))
+
+
+@pytest.mark.parametrize("typed", [False, True])
+@pytest.mark.parametrize(
+    "value",
+    [
+        *(datetime(2027, 1, 2, tzinfo=UTC), datetime(2027, 1, 2, tzinfo=ZoneInfo("UTC")), timedelta(1)),
+        *(Decimal(1), UUID(int=1), Path("a"), ip_network("10.0.0.0/8"), bytearray(b"a"), gmtime(0)),
+        *(range(3), deque([1]), array("i", [1]), frozenset({1}), defaultdict(list, a=[1]), {"a": 1}.items()),
+        *(Priced(price=1), Account(**ROW), ADA, 1j, Fraction(1, 2), ValueError("a"), slice(1, 2)),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_own_class_describes_every_value_that_can_be_sent(value, typed):
+    def outcome(hint):
+        try:
+            return repr(called(returning(value, hint), typed=typed))
+        except RuntimeError:
+            return "refused"
+
+    assert outcome(type(value)) == outcome(object)
 
 
 @pytest.mark.parametrize("typed", [False, True])
@@ -125,16 +224,15 @@ def test_undeclared_data_is_sent_with_one_warning(hint, value, name, typed, capl
         (Any, ROW),
         (dict, {"row": ROW}),
         (Json, {"rows": [ROW]}),
-        (PublicDict | dict[str, str], ROW),
+        (Stamped, SHORT),
         (set[tuple[int, ...]], {(1, 2)}),
         (Counter[str], Counter("ada")),
         (Corner, Corner.ORIGIN),
         (list[date], [date(1815, 12, 10)]),
     ],
 )
-def test_declared_data_has_no_warning(hint, value, typed, caplog):
-    called(returning(value, hint), typed=typed)
-    assert caplog.messages == []
+def test_declared_data_is_sent(hint, value, typed):
+    assert called(returning(value, hint), typed=typed)
 
 
 def test_arrays_and_frames_describe_their_data(caplog):
@@ -145,35 +243,28 @@ def test_arrays_and_frames_describe_their_data(caplog):
     assert caplog.messages == []
 
 
-@pytest.mark.guarantee("host-results")
-@pytest.mark.parametrize("hint", [None, list[str], PublicDict])
-def test_warning_shows_no_key_that_may_be_data(hint, caplog):
-    called(returning({"CANARY": 1}, hint))
-    assert "(keys of value)" in only_warning(caplog)
-
-
 def test_rows_of_databases_are_checked(caplog):
     sqlalchemy = pytest.importorskip("sqlalchemy")
     query = "select 'ada' as name, 'CANARY' as password"
     engine = sqlalchemy.create_engine("sqlite://")
     with engine.connect() as connection, closing(sqlite3.connect(":memory:")) as plain:
         plain.row_factory = sqlite3.Row
-        called(returning(connection.execute(sqlalchemy.text(query)).mappings().all(), list[PublicDict]))
-        called(returning(plain.execute(query).fetchone(), PublicTuple))
+        rows = connection.execute(sqlalchemy.text(query)).all()
+        for value in (rows, [row._mapping for row in rows], plain.execute(query).fetchall()):
+            assert called(returning(value, list[PublicDict]), typed=True) == [SHORT]
+        row = plain.execute(query).fetchone()
     engine.dispose()
-    first, second = caplog.messages
-    assert "(value[*].password)" in first
-    assert "(value[1:])" in second
+    assert "value[1:]" in refusal(caplog, lambda: called(returning(row, PublicTuple)))
 
 
 def test_result_with_a_handle_is_checked(caplog):
-    result = called(returning((exported(lambda: 1), ROW), tuple[Proxy, PublicDict]))
-    assert result[1] == ROW
-    assert "(value[1].password)" in only_warning(caplog)
+    value = exported(lambda: 1), ROW
+    assert called(returning(value, tuple[Proxy, PublicDict]))[1] == SHORT
+    assert "of value[1]" in refusal(caplog, lambda: called(returning(value, tuple[Proxy, str])))
 
 
 def test_large_value_is_checked_in_steps():
-    steps = list(outline_of((list[PublicDict], "")).checking([SHORT] * 50_000, "large", dict))
+    steps = list(outline_of((list[PublicDict], "")).checking([SHORT] * 50_000))
     assert sum(steps) >= 50_000
     assert max(steps) <= BRIEF_VALUES
 
@@ -251,11 +342,20 @@ def test_argument_of_a_bound_variable_adds_no_fields():
 
 @pytest.mark.parametrize("typed", [False, True])
 @pytest.mark.parametrize("has_handle", [False, True])
-def test_value_that_does_not_fit_an_inherited_hint_is_sent_with_a_warning(typed, has_handle, caplog):
+def test_value_that_does_not_fit_an_inherited_hint_is_refused(typed, has_handle, caplog):
     value = ["ada", "CANARY", *([exported(lambda: 1)] if has_handle else [])]
-    kind = type(f"Users{next(NUMBERS)}", (Users,), {})
-    assert called(kind(value), "get", typed=typed, times=2)[:2] == ["ada", "CANARY"]
-    assert f"{kind.__name__}.get has sent" in only_warning(caplog)
+    assert "Users.get" in refusal(caplog, lambda: called(Users(value), "get", typed=typed))
+
+
+def test_override_without_an_annotation_does_not_inherit_none():
+    class Base:
+        def run(self) -> None: ...
+
+    class Counting(Base):
+        def run(self):
+            return 1
+
+    assert called(Counting(), "run") == 1
 
 
 def test_generator_that_is_an_argument_has_its_functions_hint(caplog):
@@ -268,12 +368,12 @@ def test_generator_that_is_an_argument_has_its_functions_hint(caplog):
     async def collect(items: wetware.Stream):
         return [each async for each in items]
 
-    async def main():
-        generators = users(ADA), later(), Users(ADA).scan(), users(("ada", "CANARY"))
-        return [await Proxy(exported(collect))(each) for each in generators]
+    async def main(generator):
+        return await Proxy(exported(collect))(generator)
 
-    assert asyncio.run(main()) == [[SHORT], [SHORT], [SHORT], [("ada", "CANARY")]]
-    assert "users has sent" in only_warning(caplog)
+    for generator in users(ADA), later(), Users(ADA).scan():
+        assert asyncio.run(main(generator)) == [SHORT]
+    assert "<locals>.users" in refusal(caplog, lambda: asyncio.run(main(users(("ada", "CANARY")))))
 
 
 @pytest.mark.parametrize("typed", [False, True])
@@ -293,7 +393,7 @@ def test_callback_gets_handles_and_reduced_streams(typed, caplog):
     assert caplog.messages == []
 
 
-def test_fields_of_a_listed_exception_are_checked(caplog):
+def test_fields_of_a_listed_exception_are_selected():
     class TakenError(Exception):
         owner: PublicDict
 
@@ -303,38 +403,38 @@ def test_fields_of_a_listed_exception_are_checked(caplog):
         raise error
 
     async def main():
-        await Proxy(exported(register, errors=[TakenError]))()
+        await Proxy(exported(register, errors=[TakenError]), errors=[TakenError])()
 
-    with pytest.raises(wetware.WetwareError):
+    with pytest.raises(TakenError) as raised:
         asyncio.run(main())
-    assert "(value.password)" in only_warning(caplog)
+    assert raised.value.owner == SHORT
 
 
-async def test_tools_have_inherited_hints_and_the_warning(caplog):
+async def test_tools_follow_the_same_rules():
     assert (await call_tool(tools_with(Users(ADA).get))).__plain__() == SHORT
-    assert await call_tool(tools_with(returning(ROW, PublicDict))) == ROW
-    assert "(value.password)" in only_warning(caplog)
+    assert await call_tool(tools_with(returning(ROW, PublicDict))) == SHORT
+    assert await call_tool(tools_with(returning("CANARY", None))) is None
+    with pytest.raises(
+        RuntimeError, match=r"has run, .* does not describe the keys or fields of value\[\*\]"
+    ):
+        await call_tool(tools_with(returning([ROW], list[str])))
 
 
-def test_snippets_callbacks_and_streams_follow_their_hints(caplog):
-    async def subscribe(on_login: Callable[[Public, PublicDict, Public], Awaitable[None]] | None) -> None:
-        await on_login(ADA, ROW, ("ada", "CANARY"))
+def test_snippets_callbacks_and_streams_follow_their_hints():
+    async def subscribe(on_login: Callable[[Public, PublicDict], Awaitable[None]] | None) -> None:
+        await on_login(ADA, ROW)
 
     def scan() -> Iterator[PublicDict]:
-        yield from (SHORT, ROW, ROW)
+        yield from (SHORT, ROW)
 
-    for function in (subscribe, scan):
-        function.__qualname__ += str(next(NUMBERS))
     source = """
+import wetware
 got = []
 await subscribe(lambda *each: got.extend(each))
-["CANARY" in repr(each) for each in got + [row async for row in await scan()]]
+wetware.plain(got + [row async for row in await scan()])
 """
     with wetware.Sandbox(capabilities={"subscribe": subscribe, "scan": scan}) as box:
-        assert box.run(source).value == [False, True, True, False, True, True]
-    first, second = caplog.messages
-    assert f"{subscribe.__qualname__} has sent" in first
-    assert f"{scan.__qualname__} has sent" in second
+        assert box.run(source).value == [SHORT] * 4
 
 
 class Feed(Generic[T]):
@@ -389,31 +489,11 @@ def test_callback_of_a_generic_base_gets_the_declared_fields(feed, method, typed
 
 
 @pytest.mark.parametrize("value", [("ada", "CANARY"), "CANARY"])
-def test_value_that_does_not_fit_a_generic_callback_is_sent_with_a_warning(value, caplog, monkeypatch):
-    monkeypatch.setattr("wetware.spawn.calls.undeclared_data._warned", set())
-    assert "CANARY" in fed(PublicFeed(value).each)
-    assert "Feed.each has sent" in only_warning(caplog)
+def test_value_that_does_not_fit_a_generic_callback_is_refused(value, caplog):
+    assert "Feed.each" in refusal(caplog, lambda: fed(PublicFeed(value).each))
 
 
-@pytest.mark.parametrize("typed", [False, True])
-@pytest.mark.parametrize("hint", [None, "None", Public | None, PublicDict, list[str]])
-def test_scalar_that_its_hint_does_not_describe_is_sent_with_a_warning(hint, typed, caplog):
-    assert called(returning("CANARY", hint), typed=typed, times=2) == "CANARY"
-    assert "has sent" in only_warning(caplog)
-
-
-@pytest.mark.parametrize(("value", "hint"), [(date(2027, 1, 2), None), (["CANARY"], list[None])])
-def test_none_describes_no_other_value(value, hint, caplog):
-    called(returning(value, hint))
-    assert "has sent" in only_warning(caplog)
-
-
-async def test_tool_warns_of_a_scalar_too(caplog):
-    assert await call_tool(tools_with(returning("CANARY", None))) == "CANARY"
-    assert "has sent" in only_warning(caplog)
-
-
-@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", Named, TypeGuard[list[str]]])
-def test_scalar_that_may_fit_gives_no_warning(hint, caplog):
+@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", TypeGuard[list[str]]])
+def test_scalar_that_may_fit_is_sent(hint, caplog):
     assert [called(returning("a", hint)), called(returning(None, Public))] == ["a", None]
     assert caplog.messages == []

@@ -17,10 +17,12 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeGuard, cast
 
 from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.base.values.declared_fields import (
+    alternatives_of,
     declared_as,
     declared_for,
     hints_of,
     is_root_model,
+    parts_of,
     signature_of,
     written_hints,
 )
@@ -133,9 +135,10 @@ def _from_langchain(tool: _LangChainTool) -> _Function:
 
     result = result_hint_of(function)
     if getattr(tool, "response_format", None) == "content_and_artifact":  # LangChain returns the content
-        content = typing.get_args(result.hint)[0] if typing.get_origin(result.hint) is tuple else object
-        required = result.required and result.required.inner(0, is_mapping=False)
-        result = ResultHint(result.name, content, result.module, required)
+        pairs = [parts_of(*each) for each in alternatives_of(result.hint, result.module)]
+        found_hints = [each.get(0) or each[...] for each in pairs if each.keys() & {0, ...}]
+        hints, modules = zip(*found_hints or [(object, "")], strict=True)
+        result = ResultHint(result.name, typing.Union[hints], modules[0], result.author)  # noqa: UP007 - a value
     declare_results(made := call_async if is_async else call, result)
     return made
 

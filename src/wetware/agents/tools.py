@@ -37,6 +37,8 @@ from wetware.spawn.options import CallIn
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterable, Mapping
 
+    from wetware.spawn.calls.error_messages import Author
+
 __all__ = ["Tools"]
 
 _T = TypeVar("_T")
@@ -215,15 +217,16 @@ class _ToolCall:
                 return [args, named]
         raise TypeError("a call of a tool must have its name, a list and a dictionary")
 
-    def shown_error(self, error: Exception, *, has_run: bool) -> Exception | None:
+    def shown_error(self, error: Exception, author: Author, *, has_run: bool) -> Exception | None:
         if has_run:  # a model would otherwise repeat the call
             problem = f"{self._name} {RESULT_PROBLEM}: {error}"
             return RuntimeError(problem) if isinstance(error, LocalError) else None
-        if isinstance(error, self._server.reported_errors) and not isinstance(error, REPORTED_ERRORS):
-            shown = RuntimeError(f"{type(error).__name__}: {error}")
-            shown.__cause__ = error  # which may quote the host's data
-            return shown
-        return None
+        listed = self._server.reported_errors
+        if not isinstance(error, listed) or not author._replace(listed=listed).shows(error):
+            return None
+        return (
+            error if isinstance(error, REPORTED_ERRORS) else RuntimeError(f"{type(error).__name__}: {error}")
+        )
 
     def note_error(self, error: Exception) -> None:
         if self._text:

@@ -240,6 +240,8 @@ def _sorted(items: Collection[object]) -> list[object]:
 
 def _selected(value: object, declared: Declared | None = None) -> object:
     """Return a value with only the fields that its own class and a type hint declare."""
+    if declared and declared.keeps_whole(value):  # a shortcut
+        return value
     kind: type = value.__class__
     conversion = conversion_of(kind)
     if conversion in ("model", "dataclass"):
@@ -306,6 +308,8 @@ def _unset_keys_of(record: object) -> Sequence[str]:
 def _like(original: object, parts: object, record: object = None) -> object:
     """Return the selected items or fields of a container or a record, as a value that stands for it."""
     if type(parts) in SCALAR_TYPES:  # from a model's serializer
+        return parts
+    if isinstance(original, type) and issubclass(original, dict):  # a `TypedDict`
         return parts
     if _is_replaced(original):
         original = _nearest(original)

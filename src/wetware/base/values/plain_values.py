@@ -28,11 +28,10 @@ if __package__:  # otherwise that file's source has already run in this module
         conversion_of,
         declared_as,
         is_root_model,
-        sent_fields,
     )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
     _Rebuilder = Callable[..., object]
@@ -68,11 +67,11 @@ def as_built_in(value: Any, max_items: int = MAX_ARRAY_ITEMS) -> Any:
     return value
 
 
-def _dump(record: Any, declared: type) -> object:
+def _dump(record: Any, names: Iterable[str]) -> object:
     """Return a record's fields. Only pydantic knows all that a model excludes or masks."""
     kind: type = type(record)
     if "_sa_class_manager" in vars(kind):  # after a commit, SQLModel dumps only the fields that were read
-        for name in sent_fields(declared):
+        for name in names:
             getattr(record, name)
     if "__pydantic_serializer__" in vars(kind):
         dump, option = record.__pydantic_serializer__.to_python, "exclude_computed_fields"  # since 2.12
@@ -80,7 +79,7 @@ def _dump(record: Any, declared: type) -> object:
         return dump(record, by_alias=False, warnings=False, **options)
     if conversion_of(kind) == "model":
         return record.dict()["__root__"] if "__root__" in record.__fields__ else record.dict()
-    return {name: getattr(record, name) for name in sent_fields(declared)}
+    return {name: getattr(record, name) for name in names}
 
 
 def _keep_sent_fields(
@@ -147,19 +146,15 @@ def convert_record(
     """
     declared = declared or declared_as(record.__class__)
     try:
-        kind, _ = declared.fields_of_record(type(record))
-        return _keep_sent_fields(record, _dump(record, kind), declared, convert, rebuild)
+        _, fields = declared.fields_of_record(type(record))
+        return _keep_sent_fields(record, _dump(record, fields), declared, convert, rebuild)
     except AttributeError, TypeError, ValueError:  # their messages could show hidden fields
         return record
 
 
 def _convert_declared(value: object, max_items: int, image: _ImageConverter, declared: Declared) -> object:
     """Convert a container or a row, of which a type hint selects the parts."""
-    if (
-        type(value) is dict
-        and value.keys() <= declared.flat_keys
-        and _SCALAR_TYPES.issuperset(map(type, value.values()))
-    ):
+    if isinstance(value, dict) and declared.keeps_whole(value):
         return value.copy()  # a shortcut
     try:
         if isinstance(value, list | tuple) and not declared.takes_as_record(value):

@@ -39,6 +39,7 @@ from wetware.guest.turns.leftovers import Leftovers, warn
 from wetware.guest.turns.state import StateFormat
 from wetware.guest.unstarted import refuse_discarded_calls
 from wetware.schema.actors_capnp import Turns_Server
+from wetware.spawn.calls.error_messages import Author
 from wetware.spawn.calls.error_replies import (
     RESULT_PROBLEM,
     error_for_guest,
@@ -166,10 +167,11 @@ class _TurnServer(Turns_Server):
             if not isinstance(failure, Exception):  # the method has awaited something that was cancelled
                 failure = RuntimeError(f"{turn.method} was cancelled")
                 failure.__cause__ = raised
+            author = Author(self._kind.__name__, self._kind.__module__)
             if call.is_detailed:
-                reply = reply_for_creator(failure, has_started=True, has_run=False)
+                reply = reply_for_creator(failure, author, has_started=True, has_run=False)
             else:
-                reply = error_reply(error_for_guest(failure, None, has_started=True, has_run=False))
+                reply = error_reply(error_for_guest(failure, author, None, has_started=True, has_run=False))
         return {"reply": cast("Reply_Fields", reply)}
 
     async def _run_turn(self, turn: Effects, call: _Call) -> Turns_RunResults_Fields:

@@ -4,7 +4,8 @@ The caller holds a proxy (`exports.py`), which encodes the arguments as plain da
 guest's proxies go by way of `guest/host_objects.py`. `call_errors.py` builds the exception of a failed call.
 
 The callee is served as a `HostObject`. `host_objects.py` has `exported`, and `offered_methods.py` decides
-which methods it offers. `object_server.py` runs each call, within its limits on size and concurrency.
+which methods it offers: those of its own distribution (`distributions.py`). `object_server.py` runs each
+call, within its limits on size and concurrency.
 `argument_reading.py` decodes the arguments, `typed.py` checks them against the type hints, and `callers.py`
 decides in which thread the function runs. `error_replies.py` and `error_messages.py` decide what the caller
 sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
@@ -15,7 +16,7 @@ library imported, `library_hints.py` checks that the parameter's hint admits it.
 
 A result's type hint selects its fields (`ResultHint`), and so does that of a callback's argument.
 `inherited_hints.py` finds the hints that a method or a generator does not have itself. `undeclared_data.py`
-warns the host of data that a hint does not describe.
+refuses a value of another shape.
 
 Large bytes, text and arrays travel raw, beside the plain data (`base/values/raw_parts.py`), if their receiver
 takes that (`calls_with_parts.py`). A value beyond the limit of a call needs `Large` (`large_values.py`).

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Packed
     from wetware.capnp.wire.message_reader import Sender
+    from wetware.spawn.calls.error_messages import Author
     from wetware.spawn.calls.typed import Arguments
 
 __all__ = ["CallAdapter", "reading_arguments", "reading_typed_arguments", "unpacker_for"]
@@ -35,7 +36,7 @@ class CallAdapter(Protocol):
     def reading(self, sent: object, encoded: bytes | memoryview) -> Steps[object]:
         """Return the arguments in a call, which `sent` has decoded. Raises `TypeError` or `ValueError`."""
 
-    def shown_error(self, error: Exception, *, has_run: bool) -> Exception | None:
+    def shown_error(self, error: Exception, author: Author, *, has_run: bool) -> Exception | None:
         """Return what the caller gets if the function or its result fails, or None for the usual rules."""
 
 

@@ -17,7 +17,6 @@ from wetware.base.in_guest import IS_GUEST
 from wetware.base.typed_values.packing import SCALAR_TYPES
 from wetware.base.values.declared_fields import (
     conversion_of,
-    declared_for,
     hints_of,
     sent_fields,
     written_hints,
@@ -33,6 +32,8 @@ if TYPE_CHECKING:
     from wetware.base.steps import Steps
 
 __all__ = [
+    "END_IF_FOR_CALLERS",
+    "IS_FOR_CALLERS",
     "MAX_TRACEBACK_LENGTH",
     "REPORTED_ERRORS",
     "RefusedHandleError",
@@ -47,7 +48,11 @@ __all__ = [
 ]
 
 REPORTED_ERRORS: Final = (ValueError, LookupError, PermissionError)
-"""The exceptions of a function that reach any caller with their class and message."""
+"""The exceptions of a function that reach any caller with their class."""
+IS_FOR_CALLERS: Final = "_is_for_callers"
+"""The attribute of a received exception that says whether any caller would have got its message."""
+END_IF_FOR_CALLERS: Final = "\f"
+"""Ends the traceback that an actor's creator gets with such a message."""
 MAX_TRACEBACK_LENGTH: Final = 8000
 _CALLERS_MISTAKES: Final = frozenset(
     {AttributeError, IndexError, KeyError, LookupError, PermissionError, TypeError, ValueError}
@@ -129,24 +134,24 @@ def checked_errors(errors: Iterable[type[Exception]]) -> tuple[type[Exception], 
 
 
 def fields_of(
-    error: Exception, kind: type, converted: Callable[[object, ResultHint], object]
+    error: Exception, kind: type, converted: Callable[[object, ResultHint], object], *, has_text: bool
 ) -> tuple[list[object], bool]:
     """Return the converted arguments and fields of an exception, as an instance of its listed class.
 
     Also return whether its text may be shown. By default, that is the `repr` of its constructor's arguments.
+    Without `has_text`, both are withheld.
     """
-    hints = hints_of(kind)
+    hints = written_hints(kind) | hints_of(kind)
     is_dataclass = conversion_of(kind) == "dataclass"
     names = sent_fields(kind) if is_dataclass else written_hints(kind) or vars(error)
     sender = f"{kind.__module__}.{kind.__qualname__}"
     fields = {
-        name: converted(
-            getattr(error, name),
-            ResultHint(sender, hints.get(name, object), kind.__module__, declared_for(kind, name, hints)),
-        )
+        name: converted(getattr(error, name), ResultHint(sender, hints.get(name, object), kind.__module__))
         for name in names
         if not name.startswith("_") and hasattr(error, name)
     }
+    if not has_text:
+        return [None, fields], False
     # The arguments of its own constructor may include values that it keeps private.
     has_constructor = hasattr(type(error).__init__, "__code__")
     withheld = {id(value) for name, value in vars(error).items() if name not in fields}

@@ -64,7 +64,8 @@ def inherited_hint(function: object, alias: object, own: ResultHint) -> ResultHi
                 if get_origin(generic) is base:
                     hint = _filled_in(hint, generic)
             module = str(getattr(annotated, "__module__", ""))
-            return ResultHint(f"{kind.__module__}.{kind.__qualname__}.{name}", hint, module, own.required)
+            found = ResultHint(f"{kind.__module__}.{kind.__qualname__}.{name}", hint, module, own.author)
+            return own if found.is_none else found  # an override may well have a result
     return own
 
 
@@ -81,5 +82,5 @@ def hint_of_generator(generator: object, conventions: Conventions) -> ResultHint
                 # Only a generator that is defined in the method shares its type variables.
                 if conventions.method and found.name.startswith(f"{conventions.receiver}.<locals>."):
                     hint = hint_in_method(hint, *conventions.method)
-                return ResultHint(found.name, hint, found.module)
+                return ResultHint(found.name, hint, found.module, found.author)
     return None

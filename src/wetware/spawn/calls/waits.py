@@ -11,7 +11,7 @@ import sys
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Final
 
-from wetware.spawn.calls.offered_methods import is_installed, package_of
+from wetware.spawn.calls.distributions import is_installed, package_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

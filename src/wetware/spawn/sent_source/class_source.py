@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.errors import LocalError
-from wetware.spawn.calls.offered_methods import is_installed, package_of
+from wetware.spawn.calls.distributions import is_installed, package_of
 from wetware.spawn.sent_source.module_source import DEFINITIONS, own_codes, statements_of
 from wetware.spawn.sent_source.newer_python import newer_feature
 from wetware.spawn.sent_source.stale_constants import ConstantHistory
