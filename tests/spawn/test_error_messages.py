@@ -35,7 +35,10 @@ class Base:
 """
 
 
-class SoldOutError(Exception): ...
+class SoldOutError(Exception):
+    def __init__(self, message):
+        self.message = message
+        self.left = 0
 
 
 @pytest.fixture
@@ -167,6 +170,8 @@ async def test_key_error_keeps_only_a_key_that_is_an_argument():
 
     assert (await failure(price, "tea")).args == ("tea",)
     assert (await failure(price, items=["tea"])).args == ("tea",)
+    assert (await failure(lambda item: price(item.lower()), "Tea")).args == ("tea",)
+    assert (await failure(lambda item: {}[int(item), item], "7")).args == ("(7, '7')",)
     assert (await failure(worded, "tea")).args == ("unknown item 'tea'",)
     assert (await failure(lambda item: price(item + SECRET), "tea")).args == (HIDDEN,)
 
@@ -175,7 +180,7 @@ async def test_key_error_keeps_only_a_key_that_is_an_argument():
 async def test_listed_class_passes_unless_it_quotes_a_hidden_error():
     assert (await failure(lambda: json.loads("x"), errors=[json.JSONDecodeError])).msg == "Expecting value"
     error = await failure(quoting(str, SoldOutError), errors=[SoldOutError])
-    assert (type(error), error.args) == (SoldOutError, ("SoldOutError",))
+    assert (type(error), error.args, vars(error)) == (SoldOutError, ("SoldOutError",), {"left": 0})
     for quote, message in (str, "see the host's log"), (lambda _: "sold out", "SoldOutError: sold out"):
         with pytest.raises(RuntimeError, match=message):
             await call_tool(tools_with(quoting(quote, SoldOutError), reported_errors=[SoldOutError]))

@@ -184,7 +184,7 @@ def test_hint_selects_inside_records_and_tuples(hint, value, sent, typed):
         (PublicDict, {"name": ROW}),
         (Event, Click("CANARY")),
         (wetware.Large[list[str]], wetware.Large([ROW])),
-        *((hint, "CANARY") for hint in (Public | None, PublicDict, list[str])),
+        *((hint, "CANARY") for hint in (Public | None, PublicDict, list[str], bool, float | None)),
     ],
 )
 def test_value_of_another_shape_fails_the_call_and_the_log_names_the_function(hint, value, typed, caplog):
@@ -225,6 +225,7 @@ def test_own_class_describes_every_value_that_can_be_sent(value, typed):
         (dict, {"row": ROW}),
         (Json, {"rows": [ROW]}),
         (Stamped, SHORT),
+        (TypeGuard[list[str]], True),
         (set[tuple[int, ...]], {(1, 2)}),
         (Counter[str], Counter("ada")),
         (Corner, Corner.ORIGIN),
@@ -258,6 +259,7 @@ def test_rows_of_databases_are_checked(caplog):
 
 
 def test_result_with_a_handle_is_checked(caplog):
+    assert isinstance(called(returning(exported(refusal), Callable[[], Awaitable[None]])), Proxy)
     value = exported(lambda: 1), ROW
     assert called(returning(value, tuple[Proxy, PublicDict]))[1] == SHORT
     assert "of value[1]" in refusal(caplog, lambda: called(returning(value, tuple[Proxy, str])))
@@ -493,7 +495,7 @@ def test_value_that_does_not_fit_a_generic_callback_is_refused(value, caplog):
     assert "Feed.each" in refusal(caplog, lambda: fed(PublicFeed(value).each))
 
 
-@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", TypeGuard[list[str]]])
+@pytest.mark.parametrize("hint", [str | None, Any, date, Json, T, "Missing", int | str])
 def test_scalar_that_may_fit_is_sent(hint, caplog):
     assert [called(returning("a", hint)), called(returning(None, Public))] == ["a", None]
     assert caplog.messages == []

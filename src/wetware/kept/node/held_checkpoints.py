@@ -67,9 +67,11 @@ class Checkpoints:
             await asyncio.wait([storing], timeout=BUSY_WAIT_SECONDS if has_bucket else None)
             if storing.done():
                 self._storing = None
-                storing.result()
-            elif earlier is not None:
-                earlier.result()
+            # Otherwise a slow failure would never be reported.
+            if (ended := storing if storing.done() else earlier) is not None:
+                if ended.cancelled():
+                    raise BrokenError("a save has given way to a later one")
+                ended.result()
 
     async def _store_now(self, snapshot: SavedSession) -> None:
         self._is_stored = True  # unless a later checkpoint has changes
@@ -84,6 +86,11 @@ class Checkpoints:
         if snapshot is not None and self._process.entry.live:
             self._charge = SaveCharge(self._process)
             self._charge.update(cast("LoadedSession", snapshot))
+
+    def give_way(self) -> None:
+        """Stop storing a checkpoint, so that a later state need not wait for it."""
+        if self._storing is not None and self._storing.cancel():
+            self._is_stored = False
 
     def release(self) -> None:
         """Stop charging the process."""

@@ -213,6 +213,7 @@ class _HeldSession(wire.HeldSession_Server):
         self, *, state: State, timeout: float, last: bool, context: object
     ) -> wire.HeldSession_SaveResults_Fields:
         seconds, wait_for_snapshot = timeout_from_wire(timeout), _snapshot_of(state)
+        self._overtake_checkpoint()
         async with self._saving:
             if self._last_cid:  # the stopping node has saved the process, and ended it
                 return {"cid": self._last_cid}
@@ -249,6 +250,10 @@ class _HeldSession(wire.HeldSession_Server):
                 await self._open_keeper().ledger.save(
                     self._claim, snapshot, lambda each: change(each.with_timeout(self._timeout))
                 )
+
+    def _overtake_checkpoint(self) -> None:
+        if self._checkpoints is not None:
+            self._checkpoints.give_way()
 
     def _end_checkpoints(self) -> None:
         if self._checkpoints is not None:
@@ -290,6 +295,7 @@ class _HeldSession(wire.HeldSession_Server):
         self._stopping.set()
         if not self._is_confirmed:
             return "its client was still starting it"
+        self._overtake_checkpoint()
         async with self._saving:
             try:
                 return await self._save_for_stop()

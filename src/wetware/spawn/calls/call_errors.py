@@ -139,7 +139,7 @@ def fields_of(
     """Return the converted arguments and fields of an exception, as an instance of its listed class.
 
     Also return whether its text may be shown. By default, that is the `repr` of its constructor's arguments.
-    Without `has_text`, both are withheld.
+    Without `has_text`, whatever could hold that text is withheld.
     """
     hints = written_hints(kind) | hints_of(kind)
     is_dataclass = conversion_of(kind) == "dataclass"
@@ -151,7 +151,10 @@ def fields_of(
         if not name.startswith("_") and hasattr(error, name)
     }
     if not has_text:
-        return [None, fields], False
+        return [
+            None,
+            {name: each for name, each in fields.items() if _is_number(getattr(error, name))},
+        ], False
     # The arguments of its own constructor may include values that it keeps private.
     has_constructor = hasattr(type(error).__init__, "__code__")
     withheld = {id(value) for name, value in vars(error).items() if name not in fields}
@@ -160,6 +163,10 @@ def fields_of(
     ) and not (has_constructor and len(error.args) > 1)
     arguments = list(error.args) if is_harmless and not has_constructor else None
     return [arguments, fields], is_harmless or hasattr(type(error).__str__, "__code__")
+
+
+def _is_number(value: object) -> bool:
+    return value is None or isinstance(value, int | float)
 
 
 def listed_class(name: str, errors: Iterable[type[Exception]]) -> type[Exception] | None:

@@ -39,6 +39,7 @@ class ResultHint:
         hint: The hint, which may be inherited. `object` stands for none.
         module: The module in which the hint's quoted names are looked up.
         author: The module of the function, whose errors are written for its callers (`error_messages.py`).
+        is_none: Whether the hint is None.
     """
 
     def __init__(self, name: str, hint: object, module: str, author: str | None = None) -> None:
@@ -46,6 +47,7 @@ class ResultHint:
         self.hint = hint
         self.module = module
         self.author = module if author is None else author
+        self.is_none = hint is None or hint is type(None)
 
     @cached_property
     def _declared(self) -> Declared | None:
@@ -58,22 +60,17 @@ class ResultHint:
         return outline_of((self.hint, self.module))
 
     @cached_property
-    def _classes(self) -> list[type]:
-        return [class_of(each) for each, _ in alternatives_of(self.hint, self.module)]
-
-    @cached_property
-    def is_none(self) -> bool:
-        """Whether the hint allows only None."""
-        return self._classes == [type(None)]
-
-    @cached_property
-    def _describes_scalars(self) -> bool:
-        """False if the hint has only None, containers and records. A date, say, may be returned as text."""
-        return not all(issubclass(kind, _NO_SCALARS) or selects_fields(kind) for kind in self._classes)
+    def _refused_scalars(self) -> tuple[type, ...]:
+        """The scalars that the hint cannot describe. A date, say, may be returned as text."""
+        kinds = [class_of(each) for each, _ in alternatives_of(self.hint, self.module)]
+        others = {kind for kind in kinds if not (issubclass(kind, _NO_SCALARS) or selects_fields(kind))}
+        if not others:
+            return str, bytes, int, float
+        return (str, bytes) if others <= {bool, int, float} else ()
 
     def check_scalar(self, value: object) -> None:
-        """Refuse a scalar where the hint describes none."""
-        if value is not None and not self._describes_scalars:
+        """Refuse a scalar where the hint describes none, and text where it describes a number."""
+        if isinstance(value, self._refused_scalars):
             from wetware.spawn.calls.undeclared_data import undeclared  # as above
 
             raise undeclared(f"a value of type {type(value).__name__}")
