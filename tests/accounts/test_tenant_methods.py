@@ -134,6 +134,11 @@ def probes(bob, ada):
         REFUSED,
         lambda: boxes.hold(name="other").session.save(state=bob.exec.saved(cid=ada.saved).state),
     )
+    add(
+        "HeldSession.checkpoint",
+        REFUSED,
+        lambda: boxes.hold(name="fourth").session.checkpoint(state=bob.exec.saved(cid=ada.saved).state),
+    )
     for interface, methods in {
         "KeptSandbox": "info set_timeout pause resume save kill fork run commands attach connect",
         "Sandbox": "file start keep_files timer",

@@ -376,8 +376,8 @@ def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, 
 
 
 def test_snippet_can_catch_a_decoding_error_of_a_function():
-    source = "try: await f()\nexcept ValueError as error: print(error)"
-    assert "can't decode" in wetware.run(source, capabilities={"f": lambda: bytes([255]).decode()}).stdout
+    source = "try: await f()\nexcept ValueError as error: print(type(error).__name__)"
+    assert wetware.run(source, capabilities={"f": lambda: bytes([255]).decode()}).stdout == "UnicodeError\n"
 
 
 def test_snippet_learns_that_a_function_with_an_unusable_result_has_run():
