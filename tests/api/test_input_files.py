@@ -90,9 +90,9 @@ async def test_refused_inputs_leave_the_session_as_it_was(node, isolation):
             ({"more": DATA}, DATA, LimitError, "limit `files`"),
             ({"/tmp/more": bytes(100 * MIB), "after": "x"}, 2, LimitError, "limit `memory`"),
             ({}, bytes(100 * MIB), LimitError, "limit `memory`"),
-            ({"d/old.txt/below": ""}, 2, LocalError, "'d/old.txt/below' cannot be written: not-directory"),
-            ({"d/new": ""}, 2, LocalError, "'d/new' cannot be written: is-directory"),
-            ({"/dev/more": ""}, 2, LocalError, "'/dev/more' cannot be written: read-only"),
+            ({"d/old.txt/below": ""}, 2, LocalError, "'/d/old.txt/below' cannot be written: not-directory"),
+            ({"d/new": ""}, 2, LocalError, "'/d/new' cannot be written: is-directory"),
+            ({"/dev/more": ""}, 2, LocalError, "read-only; use a name such as '/tmp/more'"),
             ({"d/other/" + "x" * 256: ""}, 2, LocalError, "cannot be written: name-too-long"),
             ({"x/" * 3000: DATA}, 2, LocalError, "a file name has 6000 bytes"),
             ({"\ud800": ""}, 2, LocalError, "is not UTF-8"),
@@ -164,8 +164,8 @@ async def test_input_file_that_a_grant_would_hide_is_refused(node, isolation, tm
         for name, content in [("/g/old", DATA[:-1] + b"x"), ("g//./old", ""), ("g/folder", ""), ("g", "")]:
             with pytest.raises(LocalError, match="a granted directory has other content"):
                 await python.run("", files={"first": "", name: content})
-        source = "import os; open('/g/new').read(), len(open('/g/old', 'rb').read()), os.path.exists('first')"
-        result = await python.run(source, files={"/g/new": "x", "/g/old": DATA})
+        source = "import os; open('/new').read(), len(open('/g/old', 'rb').read()), os.path.exists('first')"
+        result = await python.run(source, files={"/new": "x", "/g/old": DATA})
         assert result.value == ("x", len(DATA), False)
 
 

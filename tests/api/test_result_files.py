@@ -13,7 +13,7 @@ from isolated_node import BOTH_WAYS
 from wetware import Dir, Node, Sandbox
 from wetware.agents.answers import attachments_of, format_result
 from wetware.kept.client import RelayedSandbox
-from wetware.sandbox.result_values import UnreadContent
+from wetware.sandbox.result_values import UnreadContent, unread_files
 from wetware.wasm.isolation.file_mirror import FileMirror
 
 pytestmark = PYTHON_GUESTS
@@ -117,7 +117,7 @@ def test_kept_sandbox_builds_only_the_files_that_it_returns(cluster, monkeypatch
     box = sandboxes[cluster.wait(sandboxes.create()).id]
     source = "open('large', 'wb').truncate(2 << 20); open('small', 'w').write('x')"
     assert cluster.wait(RelayedSandbox(box, omit_files=True).run(source)).files == {}
-    assert (cluster.wait(box.run(source)).files, built) == ({"small": b"x"}, [1])
+    assert (unread_files(cluster.wait(box.run(source))), built) == ({"small": b"x"}, [1])
     cluster.wait(box.kill())
 
 

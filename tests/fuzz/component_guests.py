@@ -90,6 +90,7 @@ COMMANDS = [
     *("zone ffffffffffffffff CET-1CEST,M3.5.0,M10.5.0/3", "zone 8000000000000000 Asia/Tokyo", "pipe", "pipe"),
     *("pipe", "pipe", "write-end", "write-end", "write-end", "write-end", "lost", "unknown"),
     *("list-mounts", "list-mounts", "own-files", "usage", "mkfifo 1b6", "ranges 0", "preopened", "part 0 0"),
+    *("input-directory /tmp", "input-directory .."),
     *(
         f"copy-input {name}{COMMAND_PREFIX}{to}"
         for name, to in [("file", "/tmp/a"), ("tmp/a", ".."), ("", "")]

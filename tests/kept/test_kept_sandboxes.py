@@ -1,6 +1,7 @@
 """A kept sandbox sleeps, wakes, expires, and stays within the rights of its account."""
 
 import asyncio
+import pickle
 import socket
 
 import pytest
@@ -93,7 +94,12 @@ async def test_file_that_does_not_fit_in_a_result_stays_in_the_sandbox(tmp_path,
     async with kept_cluster(tmp_path) as cluster:
         box = await new_sandbox(await sandboxes_of(cluster))
         result = await box.run("open('a', 'wb').write(bytes(600)); open('b', 'w').write('small')")
-        assert (result.files, await box.files.read("a")) == ({"b": b"small"}, bytes(600))
+        assert await box.files.read("a") == bytes(600)
+        for each in result, pickle.loads(pickle.dumps(result)):
+            with pytest.raises(LimitError, match=r"lacks 1 of the changed files.*`files\.read`"):
+                _ = each.files
+            assert (each.ok, each == result, "b'small'" in repr(each)) == (True, True, True)
+        assert (await box.run("open('b', 'w').write('again')")).files == {"b": b"again"}
         assert "omits 1 of the changed files" in result.stderr
 
 

@@ -5,21 +5,23 @@ import errno
 import os
 import shutil
 import stat
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolated_node import BOTH_WAYS
 from shared_files import opening_module
+from without_landlock import NodeWithoutLandlock
 
-from wetware import AsyncSandbox, Dir, LocalError
+from wetware import AsyncSandbox, Dir, LimitError, LocalError
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.sandbox.session.running_interpreter import RunningInterpreter
+from wetware.sandbox.uploads import Upload
 from wetware.wasm.common import abi
 from wetware.wasm.files import file_store
-from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES, FileError
-from wetware.wasm.files.mounts import Mounts
+from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES
 from wetware.wasm.python.command_files import shell_commands
-from wetware.wasm.wasi2 import descriptors
+from wetware.wasm.wasi2 import input_files
 
 pytestmark = PYTHON_GUESTS
 NEEDS_SHELL = pytest.mark.skipif(not shell_commands(), reason="the shell package is not installed")
@@ -116,14 +118,53 @@ found"""
 
 
 # --- inputs
+def on_disk(folder):
+    """Return a folder's entries: the text of each file, and None for each folder."""
+    return {
+        str(each.relative_to(folder)): each.read_text() if each.is_file() else None
+        for each in folder.rglob("*")
+    }
+
+
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
-async def test_relative_input_is_in_the_working_directory_and_at_the_root(node, isolation):
+async def test_relative_input_is_only_in_the_working_directory(node, isolation):
     async with node.interpreter(isolation=isolation) as python:
         await value_of(python, "os.mkdir('app'); os.chdir('app'); append('a', 'old')")
         files = {"a": "new", "app/a": "deeper", "/absolute": ""}
-        result = await python.run("[text('a'), text('app/a'), text('/a'), sorted(os.listdir())]", files=files)
-        assert (result.value, result.files, result.stderr) == (["new", "deeper", "new", ["a", "app"]], {}, "")
-        assert await value_of(python, "shutil.copy('/a', 'a'); text('a')") == "new"
+        source = "[text('a'), text('app/a'), sorted(os.listdir()), sorted(os.listdir('/'))]"
+        result = await python.run(source, files=files)
+        assert result.value == ["new", "deeper", ["a", "app"], ["absolute", "app"]]
+        assert (result.files, result.stderr) == ({}, "")
+        await value_of(python, "os.chdir('/')")
+        assert await value_of(python, "[text('a'), text('app/a')]", files={"a": "1"}) == ["1", "new"]
+
+
+async def check_inputs_in_a_grant(node, project, dirs, **options):
+    async with node.interpreter(dirs=dirs, **options) as python:
+        await value_of(python, "import glob; os.chdir('/work/project')")
+        for version in "12":
+            files = {"in/a": version, "helper.py": f"x = {version}", f"new{version}.py": ""}
+            source = f"import helper, new{version}; [helper.x, glob.glob('in/*'), os.path.exists('/in')]"
+            assert await value_of(python, source, files=files) == [int(version), ["in/a"], False]
+            assert on_disk(project).items() >= files.items()
+        before = on_disk(project)
+        (project / "host").write_text("the host's")
+        with pytest.raises(LocalError, match=r"'/work/project/host' .* other content .* '/tmp/host'"):
+            await python.run("", files={"in/a": "3", "more/b": "", "/c": "", "host": "3"})
+        assert not await python.files.exists("/c")
+    assert on_disk(project) == {**before, "host": "the host's"}
+    assert before.keys() == {"in", "in/a", "helper.py", "new1.py", "new2.py"}
+
+
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_input_in_a_writable_grant_is_a_real_file(node, project, dirs, isolation):
+    await check_inputs_in_a_grant(node, project, dirs, isolation=isolation)
+
+
+@pytest.mark.slow
+async def test_file_helper_writes_inputs_into_a_grant(project, dirs):
+    async with NodeWithoutLandlock() as node:
+        await check_inputs_in_a_grant(node, project, dirs, isolation="process")
 
 
 @pytest.mark.slow
@@ -134,124 +175,33 @@ async def test_first_inputs_of_a_sandbox_are_in_its_pwd(project, dirs, options, 
         await start(self, *arguments)
 
     monkeypatch.setattr(RunningInterpreter, "start_up", start_late)
-    (project / "hidden").write_text("the host's")
-    files = {"a": "input", "hidden": "input"}
-    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project"}, files=files, **options) as box:
-        result = await box.run(PRELUDE + "[text('a'), text('hidden'), text('/hidden')]")
-        assert not (await box.run("pass")).stderr
-    assert result.value == ["input", "the host's", "input"]
-    assert "warning: the input 'hidden' is only at '/hidden'" in result.stderr
-    assert not (project / "a").exists()
+    options = {"dirs": dirs, "env": {"PWD": "/work/project/new"}, **options}
+    async with AsyncSandbox(files={"a": "1"}, **options) as box:
+        result = await box.run(PRELUDE + "[text('a'), os.path.exists('/a')]")
+    assert (result.value, result.stderr) == (["1", False], "")
+    async with AsyncSandbox(files={"b": "", "a": "2"}, **options) as box:
+        result = await box.run("print('ran')")
+    assert (result.ok, result.stdout, "'/tmp/a'" in result.stderr) == (False, "", True)
+    assert on_disk(project) == {"new": None, "new/a": "1"}
+
+
+@pytest.mark.slow
+async def test_first_inputs_from_a_client_that_names_no_directory_are_in_the_pwd(project, dirs, monkeypatch):
+    pieces = Upload.pieces
+    monkeypatch.setattr(Upload, "pieces", lambda self, *more: pieces(self._replace(place={}), *more))
+    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project/new"}, files={"a": "1"}) as box:
+        assert await value_of(box, "[text('a'), os.path.exists('/a')]") == ["1", False]
+    assert on_disk(project) == {"new": None, "new/a": "1"}
 
 
 @pytest.mark.slow
 @NEEDS_SHELL
 async def test_shell_command_finds_and_changes_its_input_in_cwd(node, project, dirs):
-    command = "echo 2 >> a; sed -i s/1/one/ b; mv c d; cat /a"
+    command = "echo 2 >> a; sed -i s/1/one/ b; mv c d; echo *"
     files = dict.fromkeys("abc", "1\n")
     result = await node.run(command, shell=True, cwd="/work/project", dirs=dirs, files=files)
-    assert (result.stdout, result.stderr) == ("1\n", "")
-    assert {each.name: each.read_text() for each in project.iterdir()} == {
-        "a": "1\n2\n",
-        "b": "one\n",
-        "d": "1\n",
-    }
-
-
-@pytest.mark.parametrize(
-    ("change", "on_disk"),
-    [
-        ("text('a')", {}),
-        ("append('a', '2')", {"a": "12"}),
-        ("os.close(os.open('a', os.O_RDWR | os.O_CREAT, dir_fd=os.open('.', os.O_RDONLY)))", {"a": "1"}),
-        ("append('b', '2'); os.replace('b', 'a')", {"a": "2"}),
-        ("os.rename('a', 'b'); assert not os.path.exists('a')", {"b": "1"}),
-        ("open('a', 'w').close(); os.remove('a'); assert not os.path.exists('a')", {}),
-        ("assert error_of(open, 'a', 'x') == 'EEXIST'", {}),
-        ("held = open('a'); append('a', '2'); assert held.read() == '12'", {}),
-        ("append('in/a', '2'); assert text('in/a') == '12'", {"in/a": "12"}),
-        ("os.makedirs('in/out'); append('in/out/b', text('in/a'))", {"in/a": "1", "in/out/b": "1"}),
-        ("append('in/b', '2'); assert sorted(os.listdir('in')) == ['a', 'b']", {"in/a": "1", "in/b": "2"}),
-        ("open('in/b', 'x').close()", {"in/a": "1", "in/b": ""}),
-        ("os.symlink('a', 'in/b')", {"in/a": "1", "in/b": "1"}),
-        ("os.link('in/a', 'in/b')", {"in/a": "1", "in/b": "1"}),
-        ("at = os.open('in', os.O_RDONLY); os.mkdir('in/b'); os.stat('a', dir_fd=at)", {"in/a": "1"}),
-        ("os.rename('in', 'out'); assert not os.path.exists('in')", {"out/a": "1"}),
-        ("os.rename('a', 'in/a'); assert not os.path.exists('a')", {"in/a": "1"}),
-        ("assert error_of(os.rename, 'a', 'in') == 'EISDIR'", {}),
-        ("append('/b', '2'); shutil.move('/b', 'a')", {"a": "2"}),
-        ("os.close(os.open('a', os.O_WRONLY | os.O_TRUNC))", {"a": ""}),
-        ("held = open('a'); append('b', '2'); os.replace('b', 'a'); assert held.read() == '1'", {"a": "2"}),
-        ("held = open('a'); pathlib.Path('a').write_text('2'); assert held.read() == '1'", {"a": "2"}),
-        ("held = open('a'); os.rename('a', 'b'); assert held.read() == '1'", {"b": "1"}),
-        ("held = open('a', 'r+'); assert error_of(os.rename, 'a', 'b') == 'EXDEV'", {}),
-        ("old = os.stat('a'); os.rename('a', 'b'); assert os.stat('b').st_mtime == old.st_mtime", {"b": "1"}),
-    ],
-)
-async def test_input_moves_into_a_grant_only_if_its_name_would_be_created(
-    node, project, dirs, change, on_disk
-):
-    files = {"/work/project/a": "1", "/work/project/in/a": "1"}
-    await value_of(node, f"os.chdir('/work/project'); {change}", dirs=dirs, files=files)
-    found = {
-        str(each.relative_to(project)): each.read_text() for each in project.rglob("*") if each.is_file()
-    }
-    assert found == on_disk
-
-
-@pytest.mark.parametrize(("prefix", "writable"), [(DATA_FILE_PREFIX, True), ("", False)])
-async def test_data_file_or_input_in_a_read_only_grant_stays_in_memory(node, project, prefix, writable):
-    options = {"dirs": [Dir(project, "/g", writable=writable)], "files": {f"{prefix}/g/a.py": "1"}}
-    assert await value_of(node, "append('/g/a.py', '2'); text('/g/a.py')", **options) == "12"
-    assert not [*project.iterdir()]
-
-
-async def test_data_file_is_never_copied_into_the_working_directory(node):
-    ask = "from wetware.guest.runner.file_control import copy_input; copy_input('a.py', '/app')"
-    async with node.interpreter() as python:
-        await value_of(python, "os.mkdir('app'); os.chdir('app')")
-        await value_of(python, ask, files={f"{DATA_FILE_PREFIX}a.py": ""})
-        assert await python.files.list("/app") == []
-
-
-async def test_input_is_found_through_a_granted_link_and_refused_below_a_file(node, project, dirs):
-    (project / "v2").mkdir()
-    (project / "current").symlink_to("v2")
-    (project / "file").touch()
-    async with node.interpreter(dirs=dirs) as python:
-        path = "/work/project/current/a"
-        assert await value_of(python, f"text({path!r})", files={path: "1"}) == "1"
-        with pytest.raises(LocalError, match="a granted directory has other content"):
-            await python.run("", files={"/work/project/file/a": ""})
-
-
-async def test_read_only_input_keeps_its_content_if_the_host_refuses_to_truncate_it(
-    node, project, dirs, monkeypatch
-):
-    open_file = file_store.FileStore.open
-
-    def without_privileges(store, directory, lookup, path, flags, *, read, write):
-        if write and (project / path).exists():
-            raise FileError(abi.EACCES)
-        return open_file(store, directory, lookup, path, flags, read=read, write=write)
-
-    monkeypatch.setattr(file_store.FileStore, "open", without_privileges)
-    source = "os.chdir('/work/project'); os.chmod('a', 0o444); [error_of(open, 'a', 'w'), text('a')]"
-    assert await value_of(node, source, dirs=dirs, files={"/work/project/a": "1"}) == ["EACCES", "1"]
-
-
-async def test_rename_replaces_a_data_file_on_the_host(node, project, dirs):
-    source = "os.chdir('/work/project'); append('b', '2'); os.replace('b', 'a'); text('a')"
-    assert await value_of(node, source, dirs=dirs, files={f"{DATA_FILE_PREFIX}/work/project/a": "1"}) == "2"
-    assert (project / "a").read_text() == "2"
-
-
-@pytest.mark.slow
-@NEEDS_SHELL
-@pytest.mark.parametrize("command", ["mv /a .", "cp /a .", "mv /a /tmp/b; mv /tmp/b a"])
-async def test_command_that_puts_an_input_into_a_grant_reaches_the_host(node, project, dirs, command):
-    result = await node.run(command, shell=True, cwd="/work/project", dirs=dirs, files={"a": "1"})
-    assert (result.stderr, (project / "a").read_text()) == ("", "1")
+    assert (result.stdout, result.stderr) == ("a b d\n", "")
+    assert on_disk(project) == {"a": "1\n2\n", "b": "one\n", "d": "1\n"}
 
 
 @pytest.mark.slow
@@ -259,77 +209,184 @@ async def test_command_that_puts_an_input_into_a_grant_reaches_the_host(node, pr
 async def test_inputs_do_not_invent_a_missing_cwd_in_a_grant(node, project, dirs):
     result = await node.run("echo ran", shell=True, cwd="/work/project/typo", dirs=dirs, files={"a": "1"})
     assert (result.ok, result.stdout, [*project.iterdir()]) == (False, "", [])
+    assert "the working directory does not exist" in str(result.reason)
+
+
+@pytest.mark.guarantee("input-files")
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda path: path.write_text("2"),
+        lambda path: (shutil.copy(path, path.with_name("b")), path.with_name("b").replace(path)),
+        lambda path: (path.rename(path.with_name("b")), path.symlink_to("b")),
+        lambda path: (path.unlink(), path.symlink_to("missing")),
+        lambda path: (path.rename(path.parent.with_name("outside")), path.symlink_to("../outside")),
+        lambda path: (path.unlink(), path.mkdir()),
+    ],
+)
+async def test_input_replaces_nothing_that_the_host_has_put_in_its_place(node, project, dirs, change):
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, "", files={"/work/project/a": "1"})
+        change(project / "a")
+        before = on_disk(project.parent)
+        with pytest.raises(LocalError, match="other content"):
+            await python.run("", files={"/work/project/a": "3"})
+    assert on_disk(project.parent) == before
+
+
+@pytest.mark.parametrize("writable", [True, False])
+async def test_identical_file_of_the_host_is_accepted_and_stays_the_hosts(node, project, writable):
+    (project / "a").write_text("1")
+    async with node.interpreter(dirs=[Dir(project, "/g", writable=writable)]) as python:
+        assert await value_of(python, "text('/g/a')", files={"/g/a": "1"}) == "1"
+        with pytest.raises(LocalError, match="other content"):
+            await python.run("", files={"/g/a": "2"})
+    assert on_disk(project) == {"a": "1"}
+
+
+async def test_replaced_input_keeps_its_mode_and_leaves_its_hard_link(node, project, dirs):
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, "", files={"/work/project/a": "1"})
+        (project / "a").chmod(0o700)
+        (project / "b").hardlink_to(project / "a")
+        await value_of(python, "", files={"/work/project/a": "2"})
+    assert (on_disk(project), stat.S_IMODE((project / "a").stat().st_mode)) == ({"a": "2", "b": "1"}, 0o700)
 
 
 @pytest.mark.slow
-async def test_sandbox_creates_its_pwd_in_a_grant_before_its_inputs(project, dirs):
-    async with AsyncSandbox(dirs=dirs, env={"PWD": "/work/project/new"}, files={"a": "1"}) as box:
-        result = await box.run("open('a').read()")
-    assert (result.value, result.stderr, (project / "new").is_dir()) == ("1", "", True)
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_resumed_session_replaces_its_earlier_input(node, project, dirs, isolation):
+    options = {"dirs": dirs, "isolation": isolation}
+    async with node.interpreter(**options) as python:
+        await value_of(python, "os.chdir('/work/project')", files={"/work/project/a": "1"})
+        saved = await python.save()
+    (project / "host").touch()
+    with pytest.raises(LocalError, match="other content"):
+        async with node.interpreter(start=saved, files={"b": "", "host": "2"}, **options) as python:
+            await python.run("")
+    async with node.interpreter(start=saved, files={"a": "2"}, **options) as python:
+        assert await value_of(python, "text('a')") == "2"
+    assert on_disk(project) == {"a": "2", "host": ""}
 
 
 @pytest.mark.parametrize(
-    ("change", "found"),
+    ("refused", "error", "text"),
     [
-        ("os.remove('same')", ["out/a"]),
-        ("os.rename('same', 'other')", ["out/a"]),
-        ("shutil.rmtree('out'); os.mkdir('out')", ["same"]),
-        ("os.rename('out', 'new'); os.mkdir('out')", ["same", "new/a"]),
+        ({"/ro/x": ""}, LocalError, "'/ro/x' cannot be written: that place is read-only.*'/tmp/x'"),
+        ({"/work/project/ro/x": ""}, LocalError, "that place is read-only"),
+        ({"/work/project/in/b/c": ""}, LocalError, "not-directory"),
+        ({"/work/project/file/c": ""}, LocalError, "not-directory"),
+        ({"/work/project/out/c": ""}, LocalError, "cannot be written"),
+        ({"/work/project/full": "x" * 1001}, LocalError, "insufficient-space"),
+        ({"/large": "x" * 2000}, LimitError, "limit `files`"),
     ],
 )
-async def test_inputs_follow_the_removal_or_rename_of_a_granted_name(node, project, change, found):
-    (project / "same").write_text("1")
-    (project / "out").mkdir()
-    source = f"os.chdir('/work/project'); {change}; [*filter(os.path.exists, ['same', 'out/a', 'new/a'])]"
-    for start in "/work/project", "work/project":
-        files = {f"{start}/same": "1", f"{start}/out/a": "1"}
-        copy = shutil.copytree(project, project.with_name(str(len(start))))
-        granted = [Dir(copy, "/work/project", writable=True)]
-        assert await value_of(node, source, dirs=granted, files=files) == found
+async def test_refused_step_writes_none_of_its_inputs(node, project, dirs, disk, refused, error, text):
+    (project / "ro").mkdir()
+    (project / "file").touch()
+    (project / "out").symlink_to("..")
+    granted = [*dirs, Dir(project / "ro", "/ro")]
+    async with node.interpreter(dirs=granted, limits={"files": 1500}) as python:
+        await value_of(python, "", files={"/work/project/a": "1"})
+        before = on_disk(project.parent)
+        with pytest.raises(error, match=text):
+            await python.run(
+                "", files={"/work/project/a": "2", "/work/project/in/b": "", "/c": "", **refused}
+            )
+        assert (on_disk(project.parent), await python.files.exists("/c")) == (before, False)
+        await value_of(python, "", files={"/work/project/a": "3"})
 
 
-async def test_input_given_again_replaces_the_moved_one_unless_that_has_changed(node, project, dirs):
+async def test_input_reaches_a_folder_through_a_granted_link(node, project, dirs):
+    (project / "v2").mkdir()
+    (project / "current").symlink_to("v2")
+    path = "/work/project/current/a"
+    assert await value_of(node, f"text({path!r})", dirs=dirs, files={path: "1"}) == "1"
+    assert on_disk(project / "v2") == {"a": "1"}
+
+
+async def test_input_in_tmp_stays_in_memory_although_the_root_is_granted(node, project):
+    options = {"dirs": [Dir(project, "/", writable=True)], "files": {"a": "1", "/tmp/b": "2"}}
+    assert await value_of(node, "text('a') + text('/tmp/b')", **options) == "12"
+    assert on_disk(project) == {"a": "1"}
+
+
+async def test_input_reaches_a_working_directory_whose_name_is_not_utf_8(node, project, dirs):
+    (folder := project / os.fsdecode(b"caf\xe9")).mkdir()
     async with node.interpreter(dirs=dirs) as python:
-        await value_of(python, "os.chdir('/work/project')")
-        for version in "12":
-            source = "append('in/out', text('in/a'))"
-            await value_of(python, source, files={"in/a": version})
-        (project / "in/a").write_text("the host's")
-        result = await python.run("text('in/a')", files={"in/a": "3"})
-    assert ((project / "in/out").read_text(), result.value) == ("12", "the host's")
-    assert "is only at '/in/a'" in result.stderr
+        await value_of(python, "os.chdir('/work/project'); os.chdir(os.listdir()[0])")
+        assert await value_of(python, "text('a')", files={"a": "1"}) == "1"
+    assert on_disk(folder) == {"a": "1"}
 
 
-async def test_check_writable_leaves_an_input_in_memory(node, project, dirs):
-    async with node.interpreter(dirs=dirs, files={"/work/project/a": "1"}) as python:
-        await python.files.check_writable("/work/project/a")
-    assert not [*project.iterdir()]
-
-
-async def test_kill_stops_the_move_of_an_input(node, project, dirs, monkeypatch):
+async def test_kill_stops_the_writing_of_an_input(node, project, dirs, monkeypatch):
     written = []
-    write = file_store.FileStore.write
+    write, chunk = file_store.FileStore.write, input_files._chunk
 
     def counted(store, *arguments):
         written.append(write(store, *arguments))
         return written[-1]
 
-    class KilledAfterOneWrite(Mounts):
-        def __init__(self, *arguments, is_ending):
-            super().__init__(*arguments, is_ending=lambda: is_ending() or bool(written))
+    def killed_after_one_write(caller, *arguments):
+        return chunk(SimpleNamespace(ending="killed") if written else caller, *arguments)
 
     monkeypatch.setattr(file_store.FileStore, "write", counted)
-    monkeypatch.setattr(descriptors, "Mounts", KilledAfterOneWrite)
-    files = {"/work/project/a": bytes(3 * MAX_TRANSFER_BYTES)}
-    assert await value_of(node, "error_of(open, '/work/project/a', 'a')", dirs=dirs, files=files) == "EIO"
-    assert (len(written), [*project.iterdir()]) == (1, [])
+    monkeypatch.setattr(input_files, "_chunk", killed_after_one_write)
+    result = await node.run("", dirs=dirs, files={"/work/project/in/a": bytes(3 * MAX_TRANSFER_BYTES)})
+    assert (result.ok, len(written), [*project.iterdir()]) == (False, 1, [])
 
 
-async def test_hint_names_an_input_that_import_misses_in_a_grant(node, dirs):
-    source = "import sys; sys.path.append('/work/project'); import helper"
-    result = await node.run(source, dirs=dirs, files={"/work/project/helper.py": ""})
-    assert "/work/project/helper.py is an input" in result.stderr
-    assert "pip" not in result.stderr
+# --- files that a program has added to a job
+DATA_FILES = {f"{DATA_FILE_PREFIX}/work/project/{name}": "1" for name in ("a", "in/a")}
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ("assert text('a') + text('in/a') == '11'", {}),
+        ("append('a', '2'); assert text('a') == '12'", {}),
+        ("append('b', '2'); os.replace('b', 'a'); assert text('a') == '2'", {"a": "2"}),
+        ("assert error_of(os.rename, 'a', 'b') == error_of(os.link, 'a', 'b') == 'EXDEV'", {}),
+        ("assert error_of(os.rename, 'in', 'out') == error_of(os.rename, 'a', 'in/b') == 'EXDEV'", {}),
+        ("open('a', 'w').close(); os.remove('a'); assert not os.path.exists('a')", {}),
+        ("assert error_of(open, 'a', 'x') == 'EEXIST'", {}),
+        ("os.makedirs('in/out'); append('in/out/b', text('in/a'))", {"in/out/b": "1"}),
+        ("os.mkdir('in'); append('in/b', text('in/a'))", {"in/b": "1"}),
+        ("open('in/b', 'x').close()", {"in/b": ""}),
+        ("append('b', '2'); os.rename('b', 'in/b')", {"in/b": "2"}),
+        ("append('/b', '2'); shutil.move('/b', 'a')", {"a": "2"}),
+        ("os.close(os.open('a', os.O_WRONLY | os.O_TRUNC))", {"a": ""}),
+        ("held = open('a'); pathlib.Path('a').write_text('2'); assert held.read() == '1'", {"a": "2"}),
+        ("append('in/b', '2'); os.rename('in', 'out'); assert text('out/a') == '1'", {"out/b": "2"}),
+        ("append('in/b', '2'); shutil.rmtree('in'); assert not os.path.exists('in/a')", {}),
+    ],
+)
+async def test_data_file_stays_out_of_a_grant_and_catches_no_output(node, project, dirs, change, expected):
+    await value_of(node, f"os.chdir('/work/project'); {change}", dirs=dirs, files=DATA_FILES)
+    assert {name: text for name, text in on_disk(project).items() if text is not None} == expected
+
+
+async def test_data_file_in_a_read_only_grant_stays_in_memory(node, project):
+    options = {"dirs": [Dir(project, "/work/project")], "files": DATA_FILES}
+    assert await value_of(node, "append('/work/project/a', '2'); text('/work/project/a')", **options) == "12"
+    assert not [*project.iterdir()]
+
+
+async def test_data_file_stays_out_of_a_granted_working_directory(node, project, dirs):
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, "os.chdir('/work/project')")
+        files = {f"{DATA_FILE_PREFIX}a.py": "1", f"{DATA_FILE_PREFIX}/b.py": ""}
+        source = """
+from wetware.guest.runner.file_control import copy_input
+[text('a.py'), error_of(copy_input, 'b.py', '/work/project')]"""
+        assert await value_of(python, source, files=files) == ["1", "EINVAL"]
+    assert not [*project.iterdir()]
+
+
+async def test_check_writable_leaves_a_data_file_in_memory(node, project, dirs):
+    async with node.interpreter(dirs=dirs, files=DATA_FILES) as python:
+        await python.files.check_writable("/work/project/a")
+    assert not [*project.iterdir()]
 
 
 # --- writes
@@ -373,13 +430,11 @@ count = file.write(content)
     assert (project / "a").read_bytes() == bytes(range(250)) * 2000
 
 
-async def test_full_disk_leaves_a_replaced_file_and_an_input_as_they_were(node, project, dirs, disk):
+async def test_full_disk_leaves_a_replaced_file_as_it_was(node, project, dirs, disk):
     (project / "a").write_text("old")
-    async with node.interpreter(dirs=dirs, files={"/work/project/input": "x" * 2 * disk[0]}) as python:
+    async with node.interpreter(dirs=dirs) as python:
         with pytest.raises(OSError, match="No space left"):
             await python.files.write("/work/project/a", bytes(1 << 20))
-        source = "path = '/work/project/input'; [error_of(open, path, 'a'), len(text(path))]"
-        assert await value_of(python, source) == ["ENOSPC", 2 * disk[0]]
     assert {each.name: each.read_text() for each in project.iterdir()} == {"a": "old"}
 
 
@@ -521,31 +576,3 @@ sorted(os.listdir())"""
 async def test_private_use_characters_stand_for_themselves_in_memory(node, dirs):
     source = "name = '/\\U0010fee9'; os.mkdir(name); append(name * 2, '1'); os.listdir(name)"
     assert await value_of(node, source, dirs=dirs) == ["\U0010fee9"]
-
-
-@pytest.mark.parametrize(
-    "step",
-    [
-        "os.rename('/d', 'd')",
-        "os.symlink('/d', 'd')",
-        "os.symlink('/d/', 'd')",
-        "shutil.copytree('/d', 'd')",
-        "os.mkdir('d'); os.mkdir('d/e'); os.symlink('/d/a', 'd/a'); os.link('/d/e/b', 'd/e/b')",
-    ],
-)
-async def test_code_can_still_bring_its_inputs_into_the_working_directory_itself(step):
-    async with AsyncSandbox(env={"PWD": "/app"}) as box:
-        source = f"{step}; [text('d/a'), text('d/e/b'), sorted(os.listdir('d'))]"
-        assert await value_of(box, source, files={"d/a": "A", "d/e/b": "B"}) == ["A", "B", ["a", "e"]]
-
-
-async def test_copy_of_an_input_gives_way_only_to_its_original_and_only_while_unchanged():
-    source = """
-found = [error_of(os.symlink, "/d/b", "d/a"), error_of(os.link, "/d/b", "d/a")]
-found += [error_of(os.rename, "/e", "d")]
-append("d/a", "!")
-found += error_of(os.symlink, "/d/a", "d/a"), error_of(os.mkdir, "d"), error_of(os.rename, "/d", "d")
-[*found, error_of(os.mkdir, "/e"), text("d/a")]"""
-    async with AsyncSandbox(env={"PWD": "/app"}) as box:
-        found = await value_of(box, source, files={"d/a": "A", "d/b": "B", "e/a": "E"})
-    assert found == [*["EEXIST", "EEXIST", "ENOTEMPTY"] * 2, "EEXIST", "A!"]

@@ -1,5 +1,6 @@
 """A process's in-memory file tree: disk semantics, limits, and saving and restoring."""
 
+import contextlib
 import io
 import sys
 
@@ -324,12 +325,88 @@ def test_paths_of_open_files_follow_renames(tree):
     assert list(tree.paths_of(*files)) == ["a/b", "tmp/e/g/d", "dev/null"]
 
 
+def with_twins(tree, content, *, mode=0o107644, second=ROOT):
+    """Restore a save of format 14, in which "a" is an input and "copy" is its copy."""
+    names = {ROOT: {"a": 10}, TMP: {}}
+    names[second]["copy"] = 10
+    nodes = {top: SavedNode(0o40755, 0, (), each) for top, each in names.items()}
+    tree.restore(SavedFiles({**nodes, 10: SavedNode(mode, 0, (content,), {})}))
+
+
+def contents_of(tree, *paths):
+    found = {}
+    for path in paths:
+        with contextlib.suppress(FileError):
+            file = tree.open(3, 0, path, 0, read=True, write=False)
+            found[path] = tree.read(file, 1000, 0)
+            tree.close(file)
+    return found
+
+
+def edit(tree, path, flags=0):
+    file = tree.open(3, 0, path, flags, read=True, write=True)
+    tree.write(file, b"2", 0)
+    tree.close(file)
+
+
+@pytest.mark.parametrize("mode", [0o105644, 0o107644])
+@pytest.mark.parametrize(("second", "copy"), [(ROOT, "copy"), (TMP, "tmp/copy")])
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        (lambda tree, copy: None, [b"11", b"11", None]),
+        (lambda tree, copy: edit(tree, "a"), [b"21", b"11", None]),
+        (edit, [b"11", b"21", None]),
+        (lambda tree, copy: edit(tree, copy, TRUNCATE), [b"11", b"2", None]),
+        (lambda tree, copy: add_initial_file(tree, "a", b"3"), [b"3", b"11", None]),
+        (lambda tree, copy: tree.create_or_remove("path_unlink_file", 3, "a"), [None, b"11", None]),
+        (lambda tree, copy: tree.create_or_remove("path_unlink_file", 3, copy), [b"11", None, None]),
+        (lambda tree, copy: (tree.rename(3, "a", 3, "b"), edit(tree, "b")), [None, b"11", b"21"]),
+        (lambda tree, copy: (tree.link(3, 0, "a", 3, "b"), edit(tree, "b")), [b"21", b"11", b"21"]),
+        (lambda tree, copy: (tree.set_mode(3, 0o700, "a"), edit(tree, "a")), [b"21", b"11", None]),
+    ],
+)
+def test_change_of_a_saved_input_leaves_its_copy(tree, memory, mode, second, copy, change, expected):
+    empty = memory.held
+    with_twins(tree, b"11", mode=mode, second=second)
+    change(tree, copy)
+    for _ in range(2):
+        assert [*map(contents_of(tree, "a", copy, "b").get, ("a", copy, "b"))] == expected
+        tree.restore(tree.saved_files())
+    tree.restore(SavedFiles({}))
+    assert (memory.held, tree.limited_bytes) == (empty, 0)
+
+
+def test_saved_input_and_its_copy_count_once_and_keep_their_inodes(tree):
+    with_twins(tree, b"1" * 600)
+    for _ in range(2):
+        found = [tree.stat_at(3, 0, name) for name in ("a", "copy")]
+        assert [(each.number, each.links, each.mode) for each in found] == [(10, 1, 0o644), (11, 1, 0o644)]
+        assert tree.limited_bytes == 600
+        tree.restore(tree.saved_files())
+
+
+def test_new_hard_link_to_a_saved_input_that_has_lost_its_copy_stays_a_link(tree):
+    file = SavedNode(0o107644, 0, (b"11",), {})
+    tree.restore(SavedFiles({ROOT: SavedNode(0o40755, 0, (), {"a": 10}), 10: file}))
+    tree.link(3, 0, "a", 3, "b")
+    tree.restore(tree.saved_files())
+    assert tree.stat_at(3, 0, "a").links == 2
+
+
+def test_file_whose_mode_looks_like_a_mark_stays_a_hard_link(tree):
+    add_initial_file(tree, "a", b"1")
+    tree.link(3, 0, "a", 3, "b")
+    tree.set_mode(3, 0o7644, "a")
+    tree.restore(tree.saved_files())
+    assert tree.stat_at(3, 0, "a").links == 2
+
+
 @pytest.mark.parametrize("free_bytes", [0, 300])
 def test_refused_rename_over_an_input_changes_nothing(tree, memory, free_bytes):
     name = "x" * 250
-    add_initial_file(tree, "a", b"1" * 400)
+    with_twins(tree, b"1" * 400)
     add_initial_file(tree, "b", b"2")
-    tree.add_input_copy("a", "copy")
     tree.rename(3, "copy", 3, name)
     if free_bytes:  # the name fits, but not the content that the descriptor would keep
         opened(tree, name)
@@ -338,25 +415,6 @@ def test_refused_rename_over_an_input_changes_nothing(tree, memory, free_bytes):
     with pytest.raises(FileError):
         tree.rename(3, "b", 3, name)
     assert (tree.stat_at(3, 0, name).size, memory.held) == (400, held)
-
-
-def test_copies_that_come_and_go_do_not_grow_the_journal(tree):
-    add_initial_file(tree, "a", b"1")
-    tree.saved_files()
-    for _ in range(100):
-        tree.add_input_copy("a", "app/a")
-        tree.create_or_remove("path_unlink_file", 3, "app/a")
-    assert len([*tree.take_changes()]) < 20
-
-
-@pytest.mark.parametrize(("original", "copy"), [("cache/a", "a"), ("a", "cache/a")])
-def test_input_is_saved_as_an_ordinary_file_if_its_twin_is_in_a_cache(tree, original, copy):
-    tree.mount("cache", tree.new_folder(StorageSpace(is_cache=True)))
-    add_initial_file(tree, original, b"1")
-    tree.add_input_copy(original, copy)
-    assert [(each.name, each.mode, each.chunks) for each in tree.saved_files().walk()] == [
-        ("a", 0o100644, (b"1",))
-    ]
 
 
 @pytest.mark.parametrize("unlinked", [{"a": 11}, {"b": 10}])

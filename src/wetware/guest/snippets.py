@@ -128,7 +128,6 @@ class SnippetRunner:
         self._script: Script | None = None
         self._given_variables: dict[str, str] = {}  # by the host; snippets may have changed them since
         self._packages: list[str] | None = None  # the requirements that the host has named
-        self._input_warning = ""  # for the next snippet: the host discards the output of any other request
 
     def install(self) -> None:
         """Patch asyncio to use one shared event loop."""
@@ -180,22 +179,13 @@ class SnippetRunner:
             self._inline_figures = True
             command_view.enable()
         if paths := request["files"] or request.get("uploaded"):
-            for name, content in request["files"].items():
-                host.put_file(name, content)
-            directory = request.get("directory") or os.getcwd()  # noqa: PTH109 - `Path` is slower
-            if request.get("creates_directory"):
-                with contextlib.suppress(OSError):  # the action that changes to it reports this
-                    os.makedirs(directory, exist_ok=True)  # noqa: PTH103 - as above
-            self._input_warning += uploads.copy_to_directory(paths, directory)
+            uploads.finish_files(cast("snippet_request.Request", request))
             preload.warn_of_missed_files(paths)
 
     def run(self, request: dict[str, Any]) -> dict[str, Any]:
         """Run one snippet and return the fields of its reply. The snippet's exceptions propagate."""
         open_request(cast("snippet_request.Request", request), self.module.__dict__)
         self.load_inputs(request)
-        if self._input_warning and "action" not in request and (request["source"] or "script" in request):
-            _write_all(2, self._input_warning.encode(errors="replace"))
-            self._input_warning = ""
         if self._inline_figures:
             CALL_LOGS[:] = [CallLog()]
         reply = None
@@ -386,9 +376,9 @@ class SnippetRunner:
         content = plain_data.encode(reply, large_numbers=self._large_numbers)
         _write_all(1, f"{self._token}{len(content):08x}".encode() + content)
 
-    def _receive_upload(self, sizes: snippet_request.UploadSizes) -> None:
+    def _receive_upload(self, request: snippet_request.Request) -> None:
         """Reply only whether an upload is refused. Changed files are left for the snippet's reply."""
-        refusal = uploads.receive(sizes, may_refuse=True)
+        refusal = uploads.receive(request, may_refuse=True)
         if signals.CONNECTED:
             host.control_process(Operation.HOLD_OUTPUT, True)
         self._write_reply({"done": True, "refused": refusal})
@@ -512,7 +502,7 @@ class SnippetRunner:
             os._exit(request["restart"])
         if "source" not in request:  # for example, an interrupt that arrived too late
             if "upload" in request:
-                self._receive_upload(request["upload"])
+                self._receive_upload(cast("snippet_request.Request", request))
             return
         open_output()
         if "action" in request and request["action"] in step_parts.ACTIONS:
@@ -723,7 +713,7 @@ def read_request() -> dict[str, Any]:
     if "interrupt" not in found:  # a late one can come between an upload and its request
         uploads.PARTS.clear()
     if "upload" in found and "action" not in found:
-        uploads.receive(found["upload"], may_refuse=False)
+        uploads.receive(cast("snippet_request.Request", found), may_refuse=False)
         return read_request()
     # Uploaded files exist already, and building a typed value can import modules.
     if any(each.startswith(DATA_FILE_PREFIX) for each in found.get("files") or found.get("uploaded", ())):

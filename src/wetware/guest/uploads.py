@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import os
+import sys
+from importlib.machinery import FileFinder
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import REFUSED_FOR_MEMORY
 from wetware.guest import host
-from wetware.guest.runner.file_control import copy_input
+from wetware.guest.runner.file_control import copy_input, run_command
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
-    from wetware.base.guest_protocol.snippet_request import UploadSizes
+    from wetware.base.guest_protocol.snippet_request import Request
 
-__all__ = ["PARTS", "copy_to_directory", "read_exactly", "receive"]
+__all__ = ["PARTS", "finish_files", "read_exactly", "receive"]
 
 _READ_BYTES: Final = 256 << 10
 _SPARE_BYTES: Final = 8 * _READ_BYTES
@@ -24,6 +27,8 @@ _SPARE_BYTES: Final = 8 * _READ_BYTES
 
 PARTS: Final[list[bytes]] = []
 """The values of the last upload, until the request that refers to them."""
+_directory: Final = ["/"]
+"""Where the host has put the last files."""
 
 
 def _read(size: int, write: Callable[[bytes], object]) -> None:
@@ -42,20 +47,45 @@ def read_exactly(size: int) -> bytes:
     return buffer.getvalue()
 
 
-def copy_to_directory(names: Iterable[str], directory: str) -> str:
-    """Copy the inputs that have relative names into a working directory. Return a warning, or ""."""
-    if directory == "/" or (directory := os.path.realpath(directory)) == "/":
-        return ""
-    warning = ""
-    # The longest first, because the copy of "a" in "/app" would replace the input "app/a".
-    for name in sorted(names, key=len, reverse=True):
-        if not name.startswith(("/", DATA_FILE_PREFIX)) and (problem := copy_input(name, directory)):
-            warning += f"warning: the input {name!r} is only at {'/' + name!r}, because {problem}\n"
-    return warning
+def _announce_directory(request: Request) -> str:
+    """Tell the host where the relative names of inputs start. Return the directory that it will use."""
+    directory = request.get("directory") or os.getcwd()  # noqa: PTH109 - `Path` is slower
+    if request.get("creates_directory"):
+        with contextlib.suppress(OSError):  # the action that changes to it reports this
+            os.makedirs(directory, exist_ok=True)  # noqa: PTH103 - as above
+    if directory != "/":
+        directory = os.path.realpath(directory)
+    try:
+        run_command("/", f"input-directory {directory}")
+    except OSError:  # a host of 0.5.0
+        return "/"
+    return directory
 
 
-def receive(sizes: UploadSizes, *, may_refuse: bool) -> str:
+def finish_files(request: Request) -> None:
+    """Create the files that are in a request itself, and make all of its files visible to `import`."""
+    if files := request["files"]:
+        _directory[0] = _announce_directory(request)
+    for name, content in files.items():
+        host.put_file(name, content)
+    directory = request.get("directory") or os.getcwd()  # noqa: PTH109 - as above
+    # A host of 0.5.0 puts them into `/`, and a client of 0.5.0 names the directory only after the upload.
+    if _directory[0] == "/" != directory and (directory := os.path.realpath(directory)) != "/":
+        _announce_directory(request)
+        # The longest first, because "a" in "/app" would replace the input "app/a".
+        for name in sorted(files or request["uploaded"], key=len, reverse=True):
+            if not name.startswith(("/", DATA_FILE_PREFIX)):
+                copy_input(name, directory)
+    for finder in sys.path_importer_cache.values():
+        if isinstance(finder, FileFinder):  # on disk, a folder's time is too coarse to show a new file
+            finder.invalidate_caches()
+
+
+def receive(request: Request, *, may_refuse: bool) -> str:
     """Read a whole upload, and return why it is refused, if so. Without `may_refuse`, the process ends."""
+    sizes = request["upload"]
+    if sizes["files"]:
+        _directory[0] = _announce_directory(request)
     try:
         # A buffer that is the only owner of its bytes copies them neither to write nor to return them.
         buffers = [io.BytesIO(bytes(size)) for size in sizes["parts"]]

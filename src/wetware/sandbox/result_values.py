@@ -9,14 +9,14 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
 from wetware.base.values.plain_values import to_sendable
-from wetware.errors import LocalError
+from wetware.errors import LimitError, LocalError
 from wetware.spawn.calls.received_values import received
 
 if TYPE_CHECKING:
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from wetware.base.typed_values.envelope import Typed
 
 __all__ = ["LazyField", "TypedValue", "has_buffers", "packed_field", "plain_field", "shown_field"]
+__all__ += ["IncompleteFiles"]
 __all__ += ["UnreadContent", "UnreadFiles", "dropped_note", "refused_value", "unread_field", "unread_files"]
 
 _MAX_NOTE_LENGTH: Final = 300
@@ -93,6 +94,24 @@ class UnreadFiles:
         return files
 
 
+@dataclass
+class IncompleteFiles(UnreadFiles):
+    """The files of a result that lacks `omitted` others, which exceeded `allowed` bytes."""
+
+    omitted: int
+    allowed: int
+
+    @property
+    def value(self) -> NoReturn:
+        """Raise `LimitError`."""
+        raise LimitError(
+            f"the result lacks {self.omitted} of the changed files, because it can have {self.allowed} bytes "
+            "of them: read them with the sandbox's `files.read`",
+            limit="files",
+            allowed=self.allowed,
+        )
+
+
 class LazyField:
     """Replaces the slot of a dataclass's field, which may then hold an object of the classes above."""
 
@@ -129,7 +148,7 @@ def packed_field(result: object, name: str = "value") -> Packed:
     if isinstance(held, TypedValue):
         return held.packed
     if isinstance(held, UnreadFiles):
-        return Packed(held.value)
+        return Packed(held.contents if isinstance(held, IncompleteFiles) else held.value)
     return Packed(held)
 
 

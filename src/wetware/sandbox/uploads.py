@@ -31,10 +31,11 @@ _MIN_FILES_PER_SECOND: Final = 1000
 
 
 class Upload(NamedTuple):
-    """The bytes that a request refers to by their index, and its files by encoded name."""
+    """The bytes that a request refers to by their index, its files by encoded name, and its directory."""
 
     parts: Sequence[bytes]
     files: Mapping[bytes, bytes]
+    place: Mapping[str, object]
 
     @property
     def _file_bytes(self) -> int:
@@ -71,7 +72,7 @@ class Upload(NamedTuple):
             "files": len(self.files),
             "file_bytes": self._file_bytes,
         }
-        yield encode_request({**fields, "upload": sizes})
+        yield encode_request({**fields, **self.place, "upload": sizes})
         yield from self.parts
         for name, content in self.files.items():
             yield FILE_HEADER.pack(len(name), len(content)) + name
@@ -114,7 +115,8 @@ async def encode_with_upload(
     finally:
         RAW_PARTS.reset(outer)
     encoded = (name.encode(errors="surrogatepass") for name in names)
-    upload = Upload([*parts], dict(zip(encoded, files.values(), strict=True)))
+    place = {name: request[name] for name in ("directory", "creates_directory") if name in request}
+    upload = Upload([*parts], dict(zip(encoded, files.values(), strict=True)), place)
     return upload if parts or files else None, message
 
 

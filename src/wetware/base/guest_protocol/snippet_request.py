@@ -148,7 +148,7 @@ class Request(TypedDict, total=False):
     program: str  # with an action: the new `sys.argv`, and a working directory to create
     arguments: Sequence[str]
     directory: str  # without an action: the future working directory, for relative `files`
-    creates_directory: bool  # whether that is created before the copies of `files`
+    creates_directory: bool  # whether that is created before `files`
 
 
 def default_fields() -> dict[str, Any]:

@@ -356,7 +356,7 @@ def _missing_module_hint(error: BaseException, files: Collection[str]) -> str | 
         return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
-    return _unlisted_module_hint(top) or _third_party_module_hint(top, files)
+    return _third_party_module_hint(top, files)
 
 
 def _third_party_module_hint(module: str, files: Collection[str]) -> str | None:
@@ -370,20 +370,6 @@ def _third_party_module_hint(module: str, files: Collection[str]) -> str | None:
     advice = _missing_package_hint(module, "PACKAGE", files)
     caution = f" (look up which PACKAGE provides the module {module}: one of that name may be unrelated)"
     return advice + caution if "PACKAGE" in advice else advice
-
-
-def _unlisted_module_hint(module: str) -> str | None:
-    """Return a hint if `sys.path` has a module that `import` misses, as it does an input in a grant."""
-    for folder in sys.path:
-        for name in f"{module}.py", f"{module}/__init__.py":
-            with suppress(OSError, TypeError, ValueError):
-                path = os.path.join(folder, name)  # noqa: PTH118 - avoids importing pathlib
-                if os.path.isfile(path) and name.partition("/")[0] not in os.listdir(folder or "."):  # noqa: PTH113, PTH208 - as above
-                    return (
-                        f"{path} is an input, and `import` finds none in a granted directory: "
-                        'add "/" to `sys.path`, or use a working directory that is not granted'
-                    )
-    return None
 
 
 def _installation_advice(module: str, package: str, files: Collection[str]) -> str:

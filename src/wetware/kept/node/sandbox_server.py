@@ -523,6 +523,7 @@ async def _outcome_fields(result: Result, losses: Losses, account: str) -> wire.
             left -= size
     stderr = result.stderr_bytes
     if omitted := len(changed) - len(files):
+        shown["omitted_files"] = [omitted, _MAX_RESULT_FILE_BYTES]
         stderr += (
             f"wetware: the result omits {omitted} of the changed files, because it has room for "
             f"{_MAX_RESULT_FILE_BYTES >> 20} MiB: read them from the sandbox\n"

@@ -93,7 +93,7 @@ class RunningInterpreter:
         installer: Serves its pip.
         listener: Its owner, if it has one.
         upload_seconds: `Upload.seconds` of its first request, if that was large.
-        late_files: The large input files of a resumed session, until its start-up sends them.
+        late_files: The input files of a resumed session, until its start-up sends them.
         is_ready: Whether its start-up is complete.
         may_lack_modules: Whether native modules may have been installed that it does not have.
         linking: The task of `begin_link`, while it runs.

@@ -1,8 +1,8 @@
 """The files of a sandbox: an in-memory tree (`file_tree.py`), and granted directories (`file_store.py`).
 
 Both have one interface, to which `wasm/wasi2/` and `wasm/posix/` translate a guest's calls. `mounts.py`
-resolves every path of a sandbox over all of them, and `granted_inputs.py` moves an input file into the grant
-that would hide it. One function confines every path on disk (`confined_paths.py`), and `nested_grants.py`
+resolves every path of a sandbox over all of them, and `granted_inputs.py` directs writes past the files in
+memory below a grant. One function confines every path on disk (`confined_paths.py`), and `nested_grants.py`
 protects a read-only grant inside a writable one. A worker that Landlock cannot confine uses the store of a
 helper process (`remote_store.py`, `store_server.py`).
 

@@ -96,14 +96,13 @@ class Node:
         users: The number of open descriptors.
         folder_inode, name: One of a writable node's entries, for `ChangedFiles`. No name means none.
         data_only: Whether `InitialFile.is_data` has marked it. Rewriting the content does not change this.
-        original: The input whose content this copy shares (`tree_storage.py`), if any.
-        is_spare: Whether it is an input or its copy that the program has neither changed nor moved.
+        original: The twin whose content this copy shares (`tree_storage.py`), if any.
         has_copy: Whether it is the `original` of another node.
     """
 
     __slots__ = (
         *("accessed", "changed", "content", "inode", "kind", "mode", "modified", "names", "packed", "space"),
-        *("data_only", "folder_inode", "has_copy", "is_spare", "name", "original", "users"),
+        *("data_only", "folder_inode", "has_copy", "name", "original", "users"),
     )
 
     def __init__(self, space: StorageSpace, inode: int, kind: int, content: Any, moment: int) -> None:
@@ -119,7 +118,6 @@ class Node:
         self.name = ""
         self.data_only = False
         self.original: Node | None = None
-        self.is_spare = False
         self.has_copy = False
         self.accessed = self.modified = self.changed = moment
 

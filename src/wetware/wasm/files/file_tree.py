@@ -51,21 +51,14 @@ from wetware.wasm.files.tree_changes import (
     KINDS,
     MARK_MASK,
     MAX_NUMBER,
-    SHARED_BITS,
-    SPARE_BITS,
+    TWIN_MARKS,
     Change,
     FilesBuilder,
     TreeJournal,
 )
 from wetware.wasm.files.tree_locks import TreeLocks
 from wetware.wasm.files.tree_paths import PathFinder, check_move, resolve, walk
-from wetware.wasm.files.tree_storage import (
-    ENTRY_BYTES,
-    TreeStorage,
-    check_writable,
-    copy_of,
-    unchanged_copies,
-)
+from wetware.wasm.files.tree_storage import ENTRY_BYTES, TreeStorage, check_writable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -97,7 +90,6 @@ class _RestoredInput(NamedTuple):
     depth: int
     node: Node
     folder: Node
-    is_spare: bool
 
 
 class RefusedFileError(FileError):
@@ -244,42 +236,6 @@ class FileTree(TreeLocks):
         for node in contents:
             self.changed.mark_unchanged(node)
 
-    def add_input_copy(self, name: str, path: str) -> None:
-        """Give an input a copy that shares its content, like `add_initial_files`. Raises `FileError`."""
-        above, _, original = self._find_entry(_ROOT_FD, name)
-        if original is None or original.kind != abi.FILETYPE_REGULAR:
-            raise FileError(abi.EINVAL)
-        storage = self._storage
-        storage.separate(original)
-        existing = storage.inodes
-        try:
-            copy = self._file_to_replace(path, is_data=False)
-            storage.keep(copy)
-            if copy is original:
-                return
-            if (
-                original.names > 1
-                or copy.names > 1
-                or original.mode & MARK_MASK
-                or copy.mode != original.mode
-                or original.space.is_cache
-                or copy.space.is_cache
-            ):  # a save could not describe them as a pair
-                storage.replace_contents({copy: copy_of(original.content)})
-            else:
-                storage.resize(copy, 0)
-                folders = above[-1], self._make_parents(path)[0][-1]
-                storage.number_consecutively(original, copy, above[-1])
-                storage.share(original, copy, folders, is_spare=True)
-        except FileError as error:
-            self._remove_new_entries(path, existing)
-            raise RefusedFileError(error.number, path) from None
-        self.changed.mark_unchanged(copy)
-
-    def remove_leftovers(self, kept_bytes: int) -> None:
-        """See `TreeStorage.remove_leftovers`."""
-        self._storage.remove_leftovers(kept_bytes)
-
     def node_at(self, path: str) -> Node | None:
         """Return the writable node at a normalized, absolute path, without following any link."""
         node: Node | None = self._top
@@ -287,12 +243,10 @@ class FileTree(TreeLocks):
             node = node.content.get(name) if node is not None and node.is_folder else None
         return node if node is not None and node.name and node.space.writable else None
 
-    def discard(self, path: str, *, has_moved: bool = False) -> None:
-        """Remove what `node_at` finds, with its content. With `has_moved`, it now exists elsewhere."""
+    def discard(self, path: str) -> None:
+        """Remove what `node_at` finds, with its content."""
         if (node := self.node_at(path)) is None or node in self._above_grants:
             return
-        if has_moved:
-            self._storage.keep(node)
         if node.is_folder:
             self._storage.empty(node)
         above, name = self._make_parents(path)
@@ -303,10 +257,6 @@ class FileTree(TreeLocks):
         self._make_parents(new)
         self.rename(_ROOT_FD, path, _ROOT_FD, new)
 
-    def is_open_for_writing(self, node: Node) -> bool:
-        """Return whether any descriptor can change a file."""
-        return bool(node.users) and any(each.writes and each.node is node for each in self._open.values())
-
     def _file_to_replace(self, path: str, *, is_data: bool) -> Node:
         existing = self._storage.inodes
         above, name = self._make_parents(path)
@@ -316,7 +266,6 @@ class FileTree(TreeLocks):
         if file.kind != abi.FILETYPE_REGULAR:
             raise FileError(abi.EISDIR)
         check_writable(file)
-        self._storage.note_open(file)  # or it could be removed to make space for the other files
         for node in (*above, file) if is_data else ():
             # Also new folders: even an empty one can be imported, as a namespace package.
             if node.space.writable and node.inode > existing:
@@ -393,10 +342,10 @@ class FileTree(TreeLocks):
                 raise FileError(abi.EINVAL)  # a forged save: an input would lose its name, or get another
             if len(inputs.get(entry.inode, ())) == 2:  # format 13 has added a hard link
                 node = self._restore_entry(folder, entry, nodes[entry.inode])
-            elif mark in (SHARED_BITS, SPARE_BITS):  # each name gets its own node, and the first the content
+            elif mark in TWIN_MARKS:  # each name gets its own node, and the first the content
                 names = inputs.setdefault(entry.inode, [])
                 node = self._restore_entry(folder, entry._replace(mode=entry.mode & ~MARK_MASK), None)
-                names.append(_RestoredInput(depth, node, folder, mark == SPARE_BITS))
+                names.append(_RestoredInput(depth, node, folder))
                 nodes.setdefault(entry.inode, node)
                 marked.add(node)
             else:
@@ -412,7 +361,10 @@ class FileTree(TreeLocks):
         storage.inodes = max([storage.inodes, *nodes])
         storage.inodes += bool(inputs)  # the highest may be that of a copy
         for inode, names in inputs.items():
-            self._restore_input(names, is_next_inode_free=inode + 1 not in nodes)
+            if len(names) == 1:  # without its mark, or a new hard link would look like its twin
+                journal.edit(names[0].node)
+            else:
+                self._restore_input(names, is_next_inode_free=inode + 1 not in nodes)
         # A restored file may have the number of a node that stays: another release has other mounts.
         restored = {node.inode for node in times}
         renumbered = [folder for folder in self._mount_folders if folder.inode in restored]
@@ -433,10 +385,6 @@ class FileTree(TreeLocks):
     def _restore_input(self, names: list[_RestoredInput], *, is_next_inode_free: bool) -> None:
         """Make the nodes for the names of a marked file share their content again. Raises `FileError`."""
         first = names[0]
-        if len(names) == 1:
-            if first.is_spare:
-                self._storage.add_leftover(first.node, first.folder)
-            return
         if first.node.names > 1:  # all names are hard links, as they were for the release that saved them
             second = names[1]
             self._storage.link([second.folder], second.node.name, first.node, saved=True)
@@ -446,11 +394,11 @@ class FileTree(TreeLocks):
             original.node.content, copy.node.content = copy.node.content, original.node.content
             copy.node.space.used -= original.node.size
             original.node.space.used += original.node.size
-        if is_next_inode_free:  # see `TreeStorage.number_consecutively`
+        if is_next_inode_free:  # as before the save: SQLite cannot write to a file whose inode has changed
             copy.node.inode += 1
         else:  # format 13 has used it
             copy.node.inode = self._storage.inodes = self._storage.inodes + 1
-        self._storage.share(original.node, copy.node, (original.folder, copy.folder), is_spare=first.is_spare)
+        self._storage.share(original.node, copy.node, (original.folder, copy.folder))
 
     def _restore_entry(self, folder: Node, entry: SavedEntry, node: Node | None) -> Node:
         """Add an entry. `node` is given if it is a further name of a file."""
@@ -547,8 +495,6 @@ class FileTree(TreeLocks):
                 check_writable(node)
                 if flags & TRUNCATE and not created:
                     self._storage.resize(node, 0)
-        if node.is_spare:
-            self._storage.note_open(node)
         opened = OpenFile(node, above, reads=read, writes=write, created=created)
         # A resumed session reopens its unnamed pipes by path, and their other end may be closed for good.
         opened.awaits_peer = node.kind == FILETYPE_FIFO and not name.startswith(UNLINKED_PREFIX)
@@ -716,8 +662,7 @@ class FileTree(TreeLocks):
                     self._standard[standard] = None
                     return
             is_unused = any(node in nodes for *_, nodes in self._unused_folders())
-            is_copy = node.is_folder and unchanged_copies(node)  # in 0.4.0, inputs were only in `/`
-            if not (is_unused or is_copy or node in self._unlisted_folders()):
+            if not (is_unused or node in self._unlisted_folders()):
                 raise FileError(abi.EEXIST)
             return
         if node is None:
@@ -750,9 +695,6 @@ class FileTree(TreeLocks):
         check_writable(node)
         if node.is_folder and self.changed.is_at_or_below(there[-1], node):
             raise FileError(abi.EINVAL)
-        if node.is_folder and replaced is not None:
-            self._storage.remove_copy(there[-1], last, node)
-            replaced = there[-1].content.get(last)
         check_move(node, above, replaced)
         self._storage.link(there, last, node, moved=(above[-1], name))
 
@@ -765,7 +707,7 @@ class FileTree(TreeLocks):
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
         node = self._existing_node(directory, path, lookup)
-        above, name = self._resolve_new_link(other, new, None if node.is_folder else node)
+        above, name = self._resolve_new_link(other, new)
         if node.is_folder:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
@@ -773,8 +715,7 @@ class FileTree(TreeLocks):
         self._storage.link(above, name, node)
 
     def symlink(self, target: str, directory: int, path: str) -> None:
-        source = self.node_at(target.rstrip("/")) if target.startswith("/") else None
-        above, name = self._resolve_new_link(directory, path, source)
+        above, name = self._resolve_new_link(directory, path)
         self._storage.link(
             above, name, self._storage.new_node(above[-1].space, abi.FILETYPE_SYMBOLIC_LINK, target)
         )
@@ -783,14 +724,9 @@ class FileTree(TreeLocks):
         above, name = self._resolve_new_link(directory, path)
         self._storage.create(above, name, FILETYPE_FIFO).mode = mode & ~self.user.umask
 
-    def _resolve_new_link(
-        self, directory: int, path: str, source: Node | None = None
-    ) -> tuple[list[Node], str]:
-        """Return the parent folders and the name of a new link, which replaces the copy of its `source`."""
+    def _resolve_new_link(self, directory: int, path: str) -> tuple[list[Node], str]:
+        """Return the parent folders and the name of a new link."""
         above, name, node = self._find_entry(directory, path)
-        if source is not None and name and not path.endswith("/") and node not in self._above_grants:
-            self._storage.remove_copy(above[-1], name, source)
-            node = above[-1].content.get(name)
         if node is not None or path.endswith("/"):
             raise FileError(abi.ENOENT if node is None else abi.EEXIST)
         return above, name
@@ -808,7 +744,7 @@ class FileTree(TreeLocks):
         """Free the files of a process that has ended."""
         self._top.content, self._standard, self._saved, self._storage.journal = {}, {}, None, None
         self._above_grants = {}
-        self._storage.forget_inputs()
+        self._storage.forget_twins()
         self.changed.clear()
 
 

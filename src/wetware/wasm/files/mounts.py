@@ -32,7 +32,7 @@ from wetware.wasm.files.file_types import EILSEQ, MAX_PATH_BYTES, FileError, Out
 from wetware.wasm.files.tree_paths import MAX_LINK_BYTES, MAX_LINKS, is_command
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
@@ -123,33 +123,14 @@ class Mounts:
         tree: The files in memory.
         grants: The store's descriptor for each granted path, which is "" for the root.
         steps_taken: The cost of all lookups so far, in components of a path in memory.
-        moved_inputs: The versions of the files that `granted_inputs.py` has last moved, oldest first.
-        is_ending: Returns whether the sandbox has been killed, for calls that can take long.
     """
 
     __slots__ = (
-        "_bin_folder",
-        "_parents",
-        "_points",
-        "_prefixes",
-        "_separate_grants",
-        "_store",
-        "grants",
-        "is_ending",
-        "moved_inputs",
-        "steps_taken",
-        "tree",
+        *("_bin_folder", "_parents", "_points", "_prefixes", "_separate_grants", "_store"),
+        *("grants", "steps_taken", "tree"),
     )
 
-    def __init__(
-        self,
-        tree: FileTree,
-        store: FileStore | None,
-        directories: Sequence[OpenDirectory],
-        is_ending: Callable[[], bool],
-    ) -> None:
-        self.is_ending = is_ending
-        self.moved_inputs: dict[tuple[int, ...], None] = {}
+    def __init__(self, tree: FileTree, store: FileStore | None, directories: Sequence[OpenDirectory]) -> None:
         self.tree, self._store = tree, store
         self.steps_taken = self._bin_folder = 0
         paths = (mount_path(each.guest) for each in directories)
@@ -304,6 +285,16 @@ class Mounts:
             return None
         self._store.user = self.tree.user
         return Place(self._store, self.grants[grant], place.absolute[len(grant) + 1 :], place.absolute)
+
+    def place_in_grant(self, path: str) -> Place | None:
+        """Return the place on disk for a normalized path, if a grant covers it. Raises `FileError`."""
+        if self._store is None or (grant := self.grant_above(path)) is None:
+            return None
+        if not grant:  # a mount such as `/tmp` shows through
+            top = self.locate("/".join(path.split("/")[:2]) or "/", follow=False, checks_modes=False).node
+            if top is not None and top.space is not self.tree.storage_space_containing("."):
+                return None
+        return Place(self._store, self.grants[grant], path[len(grant) + 1 :] or ".", path)
 
     def points_in(self, folder: str) -> dict[bytes, Stat]:
         """Return an in-memory folder's mount points, and its folders that lead to a grant, by name."""

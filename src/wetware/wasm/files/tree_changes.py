@@ -4,8 +4,8 @@ Invariants:
 
 1. The journal forgets what is created and removed between two calls of `take`, so the tree bounds its size.
 2. Changes are untrusted, and take effect together, at `COMMIT`.
-3. An input and the copy that shares its content are saved as hard links. Mode bits that mean nothing on a
-   file without execute permission tell them from real ones (`SHARED_BITS`, `SPARE_BITS`).
+3. Twins (`tree_storage.py`) are saved as hard links. Mode bits that mean nothing on a file without execute
+   permission distinguish them from real ones (`TWIN_MARKS`).
 """
 
 from __future__ import annotations
@@ -38,9 +38,8 @@ __all__ = [
     "MARK_MASK",
     "MAX_NUMBER",
     "RESULT",
-    "SHARED_BITS",
     "SNAPSHOT",
-    "SPARE_BITS",
+    "TWIN_MARKS",
     "Change",
     "FilesBuilder",
     "TreeJournal",
@@ -58,10 +57,8 @@ RESULT: Final = 8
 """Follows a `COMMIT` of the files that a reply lists. Only `FileMirror` handles it."""
 MAX_NUMBER: Final = 1 << 62
 MARK_MASK: Final = 0o7111
-SHARED_BITS: Final = 0o5000
-"""In a saved file's mode under `MARK_MASK`: its two names are an input and its copy."""
-SPARE_BITS: Final = 0o7000
-"""Like `SHARED_BITS`, with `Node.is_spare`. One of the names may have been removed."""
+TWIN_MARKS: Final = (0o5000, 0o7000)
+"""In a saved file's mode under `MARK_MASK`: its two names are twins. In format 14, one may be missing."""
 KINDS: Final = {
     stat.S_IFREG: abi.FILETYPE_REGULAR,
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
@@ -178,9 +175,9 @@ class TreeJournal:
 def _saved_mode_bits(node: Node) -> int:
     """Return a node's permission bits, with the marks of invariant 3."""
     bits = node.mode & 0o7777
-    if node.is_spare or node.has_copy:
-        return bits | (SPARE_BITS if node.is_spare else SHARED_BITS)
-    if node.kind == abi.FILETYPE_REGULAR and bits & MARK_MASK in (SHARED_BITS, SPARE_BITS):
+    if node.has_copy:
+        return bits | TWIN_MARKS[0]
+    if node.kind == abi.FILETYPE_REGULAR and bits & MARK_MASK in TWIN_MARKS:
         return bits & ~stat.S_ISVTX  # or it would look like a mark
     return bits
 

@@ -27,8 +27,8 @@ from wetware.wasm.files.file_types import (
 from wetware.wasm.files.granted_inputs import (
     discard_hidden,
     follow_rename,
-    make_folder,
     place_for_file,
+    place_for_folder,
     place_for_new_name,
     places_for_link,
     places_for_rename,
@@ -292,8 +292,7 @@ class ProcessFiles(DescriptorTable):
 
     def mkdir(self, path: str, mode: int = _FOLDER_MODE, *, at: int | None = None) -> None:
         with self.sandbox.lock:
-            if (place := make_folder(self.sandbox.mounts, self._locate(path, at))) is None:
-                return
+            place = place_for_folder(self.sandbox.mounts, self._locate(path, at))
             try:
                 check_permission(place.folder, stat.S_IWUSR)
                 place.files.create_or_remove("path_create_directory", place.directory, place.path)

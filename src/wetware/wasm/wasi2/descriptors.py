@@ -57,8 +57,7 @@ def tree_of(caller: Caller) -> FileTree | None:
             if handles.tree is None and (new := caller.program.file_tree(caller)) is not None:
                 new.lock = handles.lock
                 directories = granted_directories(caller)
-                mounts = Mounts(new, handles.files, directories, is_ending=lambda: caller.ending is not None)
-                handles.view = PathView(mounts, directories, is_root=True)
+                handles.view = PathView(Mounts(new, handles.files, directories), directories, is_root=True)
                 handles.tree = new
             tree = handles.tree
     return tree

@@ -30,7 +30,7 @@ from wetware.wasm.files.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK
 from wetware.wasm.files.open_files import Descriptor
 from wetware.wasm.files.tree_paths import resolve
 from wetware.wasm.files.tree_storage import check_writable
-from wetware.wasm.wasi2.input_files import copy_input
+from wetware.wasm.wasi2.input_files import move_input
 from wetware.wasm.wasi2.local_time import local_time
 from wetware.wasm.wasi2.path_view import resolved
 
@@ -128,9 +128,11 @@ def run_command(caller: Caller, at: Descriptor, request: str) -> str:
             count = at.partly_written
             at.partly_written = 0
             return str(count)
-        case ["copy-input", *words]:
+        case ["input-directory", *words]:
+            caller.handles.view.input_directory = " ".join(words)
+        case ["copy-input", *words]:  # format 14
             input_name, _, directory = " ".join(words).partition(COMMAND_PREFIX)
-            return copy_input(caller, input_name, directory) or _SUCCESS_REPLY
+            return move_input(caller, input_name, directory) or _SUCCESS_REPLY
         case ["pass" | "offer" as name, *numbers]:
             return str(caller.subprocess_handler("send")(caller, at, name, _parse_numbers(numbers)))
         case ["flock", kind]:

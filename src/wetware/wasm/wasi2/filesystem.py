@@ -36,7 +36,7 @@ from wetware.wasm.files.file_types import (
 from wetware.wasm.files.granted_inputs import (
     discard_hidden,
     follow_rename,
-    make_folder,
+    place_for_folder,
     places_for_link,
     places_for_rename,
 )
@@ -383,13 +383,12 @@ def _check_place(caller: Caller, place: Place, *, exists: bool | None) -> None:
 
 
 def _create_directory_at(caller: Caller, at: Descriptor, path: str) -> None:
-    found = located(caller, at, path)
-    view = caller.handles.view
-    place = found if view is None else make_folder(view.mounts, found)
-    if place is not None:
-        place.files.user = caller.handles.user
-        _check_place(caller, place, exists=False)
-        place.files.create_or_remove("path_create_directory", place.directory, place.path)
+    place = located(caller, at, path)
+    if (view := caller.handles.view) is not None:
+        place = place_for_folder(view.mounts, place)
+    place.files.user = caller.handles.user
+    _check_place(caller, place, exists=False)
+    place.files.create_or_remove("path_create_directory", place.directory, place.path)
 
 
 def _remove(name: str, caller: Caller, at: Descriptor, path: str) -> None:

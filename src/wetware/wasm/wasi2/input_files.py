@@ -1,55 +1,91 @@
-"""Reads a request's files from a process's standard input into its tree, without the guest's memory.
+"""Reads a request's files from a process's standard input, without the guest's memory, and writes them.
 
 Invariants:
 
 1. A file is charged before it is read. After a refusal, the rest is read and discarded.
 2. The files appear together, once the last byte has arrived, or not at all.
-3. Their names start at `/`. Only the guest knows its working directory, and asks for copies there.
+3. A relative name starts at the working directory, which the guest names beforehand.
+4. Below a grant, a file is written to the host, unless it is only data: there it could be imported.
+5. On the host, it replaces only an unchanged input of the same sandbox, and never through a link. The list of
+   those is a file in memory, so it is saved. Code that forges it gains nothing: it can write to the grant.
 """
 
 from __future__ import annotations
 
+import os
 import posixpath
-from typing import TYPE_CHECKING, Final
+import struct
+import time
+from contextlib import ExitStack, suppress
+from hashlib import sha256
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
 from wetware.base.guest_protocol.snippet_request import FILE_HEADER, REFUSED_FOR_FILES, REFUSED_FOR_MEMORY
 from wetware.wasm.common import abi
-from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks
+from wetware.wasm.common.buffers import CHUNK_BYTES, Chunks, copy_range
 from wetware.wasm.common.traps import trap
+from wetware.wasm.files.confined_paths import unescape_path
 from wetware.wasm.files.file_tree import InitialFile, RefusedFileError
-from wetware.wasm.files.file_types import MAX_PATH_BYTES, MAX_TRANSFER_BYTES, FileError, FileUser
-from wetware.wasm.files.granted_inputs import is_unchanged_input, replace_moved_input
+from wetware.wasm.files.file_types import (
+    CREATE,
+    EXCLUSIVE,
+    MAX_PATH_BYTES,
+    MAX_TRANSFER_BYTES,
+    FileError,
+    FileUser,
+)
+from wetware.wasm.files.granted_inputs import discard_hidden, make_folders_above
 from wetware.wasm.files.mounts import Place, check_path, mount_path
-from wetware.wasm.files.tree_paths import resolve
-from wetware.wasm.files.tree_storage import ENTRY_BYTES
+from wetware.wasm.files.tree_storage import ENTRY_BYTES, copy_of
 from wetware.wasm.runtime.typed_hostcall import BLOCKED, Blocked
 from wetware.wasm.wasi2.descriptors import tree_of
 from wetware.wasm.wasi2.signatures import MAX_READ_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Sequence
+    from collections.abc import Callable, Generator, Sequence
 
-    from wetware.wasm.files.file_store import FileStore
     from wetware.wasm.files.file_tree import FileTree
+    from wetware.wasm.files.mounts import Mounts
     from wetware.wasm.runtime.caller import Caller
 
-__all__ = ["copy_input", "put_file", "receive_files"]
+__all__ = ["move_input", "put_file", "receive_files"]
 
 MAX_FILES: Final = 1 << 20
-_LEFTOVER_DIVISOR: Final = 8
-"""When inputs arrive, leftovers keep at most this part of the memory: the heap cannot displace them."""
 _LIMIT_BY_ERRNO: Final = {abi.EFBIG: REFUSED_FOR_FILES, abi.ENOSPC: REFUSED_FOR_MEMORY}
-
 _REASONS: Final = {
-    "cross-device": (
-        "a granted directory has other content at that path, which would hide it: "
-        "use another name, or change the file in that directory"
-    ),
     "exist": "the queue has that path: use another name",
     "is-directory": "is-directory (it is a directory or a link): use another name",
     "not-directory": "not-directory (its path leads through a file or a link): use another name",
 }
+_RESERVED_FOLDER: Final = "/tmp/.local/"  # noqa: S108 - in the sandbox
+_OWN_INPUTS_PATH: Final = f"{_RESERVED_FOLDER}.inputs"
+"""The list of invariant 5. No file that is only data can have this path."""
+_OWN_INPUT: Final = struct.Struct("<32sQQ32s")
+"""An entry of that list: the digest of a path, and the file's inode, size and digest."""
+_MAX_OWN_INPUTS: Final = 1 << 16
+_GIVEN_TIMES: Final = 0b0101
+"""WASI's flags for setting the times of access and of modification."""
+
+type _OwnInputs = dict[bytes, tuple[int, int, bytes]]
+
+
+class _GrantedFile(NamedTuple):
+    """An input to write to the host, and the mode of the earlier input that it replaces, if there is one."""
+
+    place: Place
+    content: Chunks | bytearray
+    old_mode: int | None = None
+
+
+class _RefusalError(Exception):
+    """The input at an absolute path cannot be written, for a reason that another directory would avoid."""
+
+    def __init__(self, path: str, reason: str | FileError) -> None:
+        if isinstance(reason, FileError):
+            reason = "that place is read-only" if reason.number in (abi.EROFS, abi.EPERM) else reason.code
+        other = f"/tmp/{posixpath.basename(path)[:200]}"  # noqa: S108 - in the sandbox
+        super().__init__(f"{path[:200]!r} cannot be written: {reason}; use a name such as {other!r}")
 
 
 def receive_files(caller: Caller, count: int, may_refuse: bool) -> str | Blocked:
@@ -75,27 +111,19 @@ def put_file(caller: Caller, path: str, content: bytes) -> None:
     _end_if_refused(_add_files(caller, [_initial_file(path, Chunks(content))]))
 
 
-def copy_input(caller: Caller, name: str, directory: str) -> str:
-    """Copy an input into a working directory, and return "" or why that is impossible. Raises `FileError`.
-
-    The copy shares the input's content (`files/tree_storage.py`). A link would not do: earlier programs copy
-    or move `/NAME` there themselves.
-    """
+def move_input(caller: Caller, name: str, directory: str) -> str:
+    """Move an input from `/` into a working directory, and return "" or why it stays. Raises `FileError`."""
     tree: FileTree = caller.handles.tree
-    node = resolve(tree.get_open_file(tree.roots[0]), name, follow=False)[2]
-    is_input = node is not None and node.kind == abi.FILETYPE_REGULAR and node.space.writable
-    if node is None or not is_input or node.data_only or not caller.handles.view.is_root:
+    node = tree.node_at(path := mount_path(name))
+    if node is None or node.kind != abi.FILETYPE_REGULAR or node.data_only or not caller.handles.view.is_root:
         raise FileError(abi.EINVAL)
-    check_path(path := f"{directory}/{name}")
-    mounts = caller.handles.view.mounts
-    if mounts.grant_above(mount_path(directory)) is not None:
-        try:
-            place = mounts.locate(directory, follow=True, checks_modes=False)
-            place.files.stat_at(place.directory, 1, place.path)
-        except FileError:  # the copy would make it appear
-            return "the working directory does not exist"
-    refusal = _add_files(caller, [InitialFile(path, node.content)], original=name)
-    return f"a copy would exceed the limit `{refusal}`" if refusal in _LIMIT_BY_ERRNO.values() else refusal
+    check_path(directory)
+    is_shared = node.users or node.names > 1 or node.original or node.has_copy
+    file = InitialFile(name, copy_of(node.content) if is_shared else node.content)
+    tree.discard(path)  # first, because it may not fit twice
+    if refusal := _add_files(caller, [file], directory):
+        tree.add_initial_files([file])
+    return f"it would exceed the limit `{refusal}`" if refusal in _LIMIT_BY_ERRNO.values() else refusal
 
 
 def _end_if_refused(refusal: str) -> None:
@@ -110,15 +138,13 @@ def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
     held, refusal = 0, ""
     if count > MAX_FILES:  # or discarding empty files could take minutes, in one call
         raise trap(f"a request has {count} files (maximum {MAX_FILES})")
-    _remove_leftovers(caller, caller.limits.memory // _LEFTOVER_DIVISOR)
     for _ in range(count):
         name_size, size = FILE_HEADER.unpack(bytes((yield from _reading(caller, FILE_HEADER.size))))
         held += ENTRY_BYTES + 4 * name_size + size
         if not refusal and name_size > MAX_PATH_BYTES:
             refusal = f"a file name has {name_size} bytes (maximum {MAX_PATH_BYTES})"
         if not refusal and not memory.hold(receive_files, held):
-            _remove_leftovers(caller, 0)
-            refusal = "" if memory.hold(receive_files, held) else REFUSED_FOR_MEMORY
+            refusal = REFUSED_FOR_MEMORY
         name = bytes((yield from _reading(caller, name_size, keeps=not refusal)))
         content = yield from _reading(caller, size, keeps=not refusal)
         if not refusal:
@@ -128,11 +154,6 @@ def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
                 refusal = f"the file name {name[:200]!r} is not UTF-8"
     memory.hold(receive_files, 0)  # the tree charges for them instead
     return refusal or _add_files(caller, files)
-
-
-def _remove_leftovers(caller: Caller, kept_bytes: int) -> None:
-    if (tree := tree_of(caller)) is not None:
-        tree.remove_leftovers(kept_bytes)
 
 
 def _reading(caller: Caller, size: int, *, keeps: bool = True) -> Generator[None, None, Chunks]:
@@ -162,78 +183,165 @@ def _initial_file(path: str, content: Chunks) -> InitialFile:
     )
 
 
-def _compare_with_grants(
-    caller: Caller, files: Sequence[InitialFile]
-) -> tuple[list[InitialFile], list[Place]]:
-    """Return the files that must be added, and the earlier inputs on the host that they replace.
-
-    Raises `RefusedFileError` if the program would read something else from a grant.
-    """
-    store: FileStore | None = caller.handles.files
-    if store is None:
-        return [*files], []
-    mounts = caller.handles.view.mounts
-    store.user = FileUser()  # or closing a file would release the process's record locks on it
-    needed: list[InitialFile] = []
-    outdated: dict[str, Place] = {}
-    for file in files:
-        absolute = mount_path(file.path)
-        grant = mounts.grant_above(absolute)
-        if grant is None or file.is_data:  # a queue's directories are meant to hide a program's files
-            needed.append(file)
-            continue
-        place = Place(store, mounts.grants[grant], absolute[len(grant) + 1 :] or ".", absolute)
-        try:
-            is_equal = _has_content(store, place.directory, place.path, file.content)
-        except FileError as error:  # what a grant lacks is looked up in the tree
-            if error.number == abi.ENOTDIR:
-                raise RefusedFileError(abi.EXDEV, file.path) from None
-            needed.append(file)
-            continue
-        if not is_equal:
-            if not is_unchanged_input(mounts, place):
-                raise RefusedFileError(abi.EXDEV, file.path)
-            outdated[absolute] = place
-        if not (is_equal and file.path.startswith("/")):  # a relative name is needed for its copy
-            needed.append(file)
-    return needed, [*outdated.values()]
-
-
-def _has_content(store: FileStore, directory: int, path: str, content: Chunks | bytearray) -> bool:
-    found = store.stat_at(directory, 1, path)
-    if found.filetype != abi.FILETYPE_REGULAR or found.size != len(content):
-        return False
-    expected = content if isinstance(content, Chunks) else Chunks(content)
-    descriptor = store.open(directory, 1, path, 0, read=True, write=False)
+def _add_files(caller: Caller, files: Sequence[InitialFile], directory: str | None = None) -> str:
+    """Add all files and return "", or add none and return why."""
+    if (tree := tree_of(caller)) is None:
+        return ""
+    view = caller.handles.view
+    tree.user = caller.handles.user
+    if (store := caller.handles.files) is not None:
+        store.user = FileUser(tree.user.umask)  # or closing a file would release the process's record locks
     try:
-        return all(
-            store.read(descriptor, MAX_TRANSFER_BYTES, at) == expected.read(at, at + MAX_TRANSFER_BYTES)
-            for at in range(0, found.size, MAX_TRANSFER_BYTES)
-        )
-    finally:
-        store.close(descriptor)
-
-
-def _add_files(caller: Caller, files: Sequence[InitialFile], *, original: str | None = None) -> str:
-    """Add all files and return "", or add none and return why. For a copy, `original` is the input."""
-    for path, _, is_data in files:
-        # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
-        if is_data and f"{posixpath.normpath(f'/{path}').lstrip('/')}/".startswith("tmp/.local/"):
-            return f"{path[:200]!r} cannot be written: that folder is for installed code: use another name"
-    if (tree := tree_of(caller)) is not None:
-        tree.user = caller.handles.user
-        try:
-            new, outdated = _compare_with_grants(caller, files)
-            if original is None:
-                tree.add_initial_files(new)
-            elif new:
-                tree.add_input_copy(original, new[0].path)
-        except RefusedFileError as error:
-            why = _REASONS.get(error.code, error.code)
-            return _LIMIT_BY_ERRNO.get(error.number) or f"{error.path[:200]!r} cannot be written: {why}"
-        for place in outdated:
-            try:
-                replace_moved_input(caller.handles.view.mounts, place)
-            except FileError as error:
-                return f"{place.absolute[:200]!r} cannot be replaced in its granted directory: {error.code}"
+        in_memory, granted = _divide(caller, files, directory or view.input_directory)
+        if granted:
+            _add_with_granted(caller, in_memory, granted)
+        else:
+            tree.add_initial_files(in_memory)
+    except _RefusalError as error:
+        return str(error)
+    except RefusedFileError as error:
+        if error.number == abi.EROFS:
+            return str(_RefusalError(error.path, error))
+        why = _REASONS.get(error.code, error.code)
+        return _LIMIT_BY_ERRNO.get(error.number) or f"{error.path[:200]!r} cannot be written: {why}"
     return ""
+
+
+def _divide(
+    caller: Caller, files: Sequence[InitialFile], directory: str
+) -> tuple[list[InitialFile], list[_GrantedFile]]:
+    """Return the files for the tree, and those for the host, by their absolute paths."""
+    mounts: Mounts = caller.handles.view.mounts
+    if is_unchecked := mounts.grant_above(directory := mount_path(directory)) is not None:
+        directory = unescape_path(directory)
+    in_memory, granted = list[InitialFile](), dict[str, _GrantedFile]()
+    for name, content, is_data in files:
+        if "/../" in f"/{name}/":
+            raise RefusedFileError(abi.EINVAL, name)
+        path = mount_path(posixpath.join(directory, name))
+        # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
+        if is_data and f"{path}/".startswith(_RESERVED_FOLDER):
+            raise _RefusalError(path, "that folder is for installed code")
+        try:
+            if is_unchecked and not name.startswith("/"):  # or an input would create a mistyped directory
+                is_unchecked = False
+                start = mounts.locate(directory or "/", follow=True, checks_modes=False)
+                start.files.stat_at(start.directory, 1, start.path)
+            place = None if is_data else mounts.place_in_grant(path)
+        except FileError as error:
+            is_missing = error.number == abi.ENOENT
+            raise _RefusalError(
+                path, "the working directory does not exist" if is_missing else error
+            ) from None
+        if place is None:
+            in_memory.append(InitialFile(path, content, is_data))
+        else:
+            granted[path] = _GrantedFile(place, content)
+    return in_memory, [*granted.values()]
+
+
+def _add_with_granted(caller: Caller, in_memory: list[InitialFile], granted: list[_GrantedFile]) -> None:
+    mounts: Mounts = caller.handles.view.mounts
+    own: _OwnInputs = {}
+    if (node := mounts.tree.node_at(_OWN_INPUTS_PATH)) is not None and node.kind == abi.FILETYPE_REGULAR:
+        size = min(node.size // _OWN_INPUT.size, _MAX_OWN_INPUTS) * _OWN_INPUT.size
+        own = {row[0]: row[1:] for row in _OWN_INPUT.iter_unpack(copy_range(node.content, 0, size))}
+    needed, paths = list[_GrantedFile](), list[str]()
+    try:
+        for file in granted:
+            needed += _unless_present(caller, file, own)
+        with ExitStack() as undo:
+            for file in needed:
+                paths.append(_write(caller, file, own, undo))
+            if needed:
+                rows = [_OWN_INPUT.pack(key, *row) for key, row in own.items()][-_MAX_OWN_INPUTS:]
+                in_memory.append(_initial_file(_OWN_INPUTS_PATH, Chunks(b"".join(rows))))
+            mounts.tree.add_initial_files(in_memory)
+            for file, path in zip(needed, paths, strict=True):
+                if path != (place := file.place).path:
+                    place.files.rename(place.directory, path, place.directory, place.path)
+            undo.pop_all()
+    except RefusedFileError:
+        raise
+    except FileError as error:
+        raise _RefusalError(file.place.absolute, error) from None
+    for file in granted:
+        discard_hidden(mounts, file.place)
+
+
+def _unless_present(caller: Caller, file: _GrantedFile, own: _OwnInputs) -> list[_GrantedFile]:
+    """Return the file if it must be written. Raises `_RefusalError` if it may not, or `FileError`."""
+    files, directory, path, absolute, *_ = file.place
+    try:
+        entry = files.stat_at(directory, 0, path)
+    except FileError as error:
+        if error.number != abi.ENOENT:
+            raise
+        if (hidden := caller.handles.view.mounts.tree.node_at(absolute)) is not None and hidden.is_folder:
+            raise FileError(abi.EISDIR) from None
+        return [file]
+    earlier = own.get(_key_of(absolute), (0, 0, b""))
+    with suppress(FileError):  # a dangling link, or an unreadable file
+        found = files.stat_at(directory, 1, path)
+        is_own = entry.filetype == abi.FILETYPE_REGULAR and earlier[:2] == (entry.number, entry.size)
+        if found.filetype == abi.FILETYPE_REGULAR and (is_own or found.size == len(file.content)):
+            number = files.open(directory, 1, path, 0, read=True, write=False)
+            try:
+                digest = _digest(found.size, lambda at: files.read(number, MAX_TRANSFER_BYTES, at))
+            finally:
+                files.close(number)
+            if digest == _digest_of(caller, file.content):
+                return []
+            if is_own and digest == earlier[2]:
+                return [file._replace(old_mode=entry.mode or 0)]
+    raise _RefusalError(absolute, "a granted directory has other content there")
+
+
+def _write(caller: Caller, file: _GrantedFile, own: _OwnInputs, undo: ExitStack) -> str:
+    """Create a file on the host, and return its path. A replacement gets a temporary name."""
+    files, directory, path, absolute, *_ = file.place
+
+    def remove(operation: str, created: str) -> None:
+        with suppress(FileError):
+            files.create_or_remove(operation, directory, created)
+
+    for folder in make_folders_above(file.place):
+        undo.callback(remove, "path_remove_directory", folder)
+    if file.old_mode is not None:
+        path = posixpath.join(posixpath.dirname(path), f".ww-input-{os.urandom(8).hex()}")
+    number = files.open(directory, 0, path, CREATE | EXCLUSIVE, read=False, write=True)
+    undo.callback(remove, "path_unlink_file", path)
+    try:
+        if file.old_mode is not None:
+            files.set_creation_mode(number, file.old_mode)
+        done = 0
+        while chunk := _chunk(caller, file.content, done):
+            done += files.write(number, chunk, done)
+        with suppress(FileError):  # the kernel's clock is too coarse to show that a module has changed
+            files.set_times(number, now := time.time_ns(), now, _GIVEN_TIMES)
+        own.pop(key := _key_of(absolute), None)  # the oldest entries are dropped first
+        own[key] = files.stat(number).number, done, _digest_of(caller, file.content)
+    finally:
+        files.close(number)
+    return path
+
+
+def _key_of(path: str) -> bytes:
+    return sha256(path.encode(errors="surrogatepass")).digest()
+
+
+def _chunk(caller: Caller, content: Chunks | bytearray, start: int) -> bytes:
+    if caller.ending is not None:
+        raise FileError(abi.EIO)
+    return copy_range(content, start, start + MAX_TRANSFER_BYTES)
+
+
+def _digest_of(caller: Caller, content: Chunks | bytearray) -> bytes:
+    return _digest(len(content), lambda at: _chunk(caller, content, at))
+
+
+def _digest(size: int, read: Callable[[int], bytes]) -> bytes:
+    digest = sha256()
+    for at in range(0, size, MAX_TRANSFER_BYTES):
+        digest.update(read(at))
+    return digest.digest()

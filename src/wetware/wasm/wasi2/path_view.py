@@ -44,7 +44,7 @@ def located(caller: Caller, at: Descriptor, path: str, *, follow: bool = False) 
     view: PathView | None = caller.handles.view
     if view is None:  # without files in memory, a path is confined below its descriptor, as WASI specifies
         return Place(at.files, at.number, unescape_path(path), "")
-    view.mounts.tree.user = caller.handles.user  # the owner of whatever moves into a grant
+    view.mounts.tree.user = caller.handles.user  # the owner of the folders that are made in a grant
     return view.locate(at, path, follow=follow) or Place(at.files, at.number, view.spelling(at, path), "")
 
 
@@ -69,9 +69,13 @@ class PathView:
         is_shared: Whether subprocesses or the host may use the files too.
         inherited: The descriptors from its parent that it still has open, by number.
         lists_mounts: Whether it has the commands' view.
+        input_directory: Where the relative names of its inputs start (`input_files.py`).
     """
 
-    __slots__ = ("_grant_paths", "directories", "inherited", "is_root", "is_shared", "lists_mounts", "mounts")
+    __slots__ = (
+        *("_grant_paths", "directories", "inherited", "input_directory"),
+        *("is_root", "is_shared", "lists_mounts", "mounts"),
+    )
 
     def __init__(self, mounts: Mounts, directories: Sequence[OpenDirectory], *, is_root: bool) -> None:
         self.mounts = mounts
@@ -80,6 +84,7 @@ class PathView:
         self.is_shared = not is_root
         self.inherited: dict[int, Descriptor] = {}
         self.lists_mounts = not is_root
+        self.input_directory = "/"
         self._grant_paths = [mount_path(each.guest) or "/" for each in directories]
 
     def mount_points(self, folder: Descriptor) -> Mapping[bytes, Stat]:
@@ -163,6 +168,6 @@ class PathView:
         except FileError:
             return False
         tree = self.mounts.tree
-        if folder.files is tree and place.files is not tree:  # it has moved into its grant
+        if folder.files is tree and place.files is not tree:  # it now exists in its grant
             return True
         return place.files is folder.files and found.number == folder.files.stat(folder.number).number
