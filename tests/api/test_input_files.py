@@ -80,6 +80,14 @@ def test_remote_run_takes_large_files(cluster):
     assert result.value == DIGEST
 
 
+@pytest.mark.slow
+@BLOCKING
+def test_input_is_in_the_working_directory_of_every_kind_of_sandbox(sandbox):
+    with sandbox(env={"PWD": "/app"}) as box:
+        source = "import glob, helper, os; [helper.x, glob.glob('*/*'), os.path.exists('/helper.py')]"
+        assert box.run(source, files={"helper.py": "x = 1", "in/a": ""}).value == [1, ["in/a"], False]
+
+
 @pytest.mark.guarantee("input-files")
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
 async def test_refused_inputs_leave_the_session_as_it_was(node, isolation):

@@ -358,9 +358,7 @@ async def test_only_the_spawning_account_gets_a_sandbox():
 @needs_bash
 async def test_single_run_executes_a_shell_command(anywhere):
     command = "cat - <(echo $A) in > out; shopt -qo posix || echo '{bash}'; yes | head -0; exit 3"
-    result = await anywhere.run(
-        command, shell=True, cwd="d", stdin=LARGE, env={"A": "a"}, files={"d/in": "b"}
-    )
+    result = await anywhere.run(command, shell=True, cwd="d", stdin=LARGE, env={"A": "a"}, files={"in": "b"})
     assert (result.stdout, result.stderr, result.exit_code) == ("{bash}\n", "", 3)
     assert result.files["d/out"] == LARGE + b"a\nb"
     killed = await anywhere.run('echo "$0:$#:$2"; kill $$', shell=True, args=["a", "b c"])

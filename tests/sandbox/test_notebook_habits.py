@@ -187,7 +187,7 @@ async def test_changed_module_and_its_importers_are_imported_again(python):
 
 async def test_changed_module_is_imported_from_its_own_file_after_a_change_of_directory(python):
     await python.run("import a, os; os.chdir('/other')", files={"a.py": "x = 1", "other/a.py": "x = 3"})
-    assert (await python.run("a.x", files={"a.py": "x = 2"})).value == 2
+    assert (await python.run("a.x", files={"/a.py": "x = 2"})).value == 2
 
 
 async def test_interrupted_import_names_the_modules_that_stay_old(python):

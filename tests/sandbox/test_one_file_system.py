@@ -15,6 +15,7 @@ from without_landlock import NodeWithoutLandlock
 
 from wetware import AsyncSandbox, Dir, LimitError, LocalError
 from wetware.base.guest_protocol.data_file_names import DATA_FILE_PREFIX
+from wetware.sandbox.replies import Snippet
 from wetware.sandbox.session.running_interpreter import RunningInterpreter
 from wetware.sandbox.uploads import Upload
 from wetware.wasm.common import abi
@@ -204,10 +205,14 @@ async def test_shell_command_finds_and_changes_its_input_in_cwd(node, project, d
     assert on_disk(project) == {"a": "1\n2\n", "b": "one\n", "d": "1\n"}
 
 
-@pytest.mark.slow
-@NEEDS_SHELL
+async def test_relative_cwd_of_a_single_run_gets_the_inputs(node):
+    result = await node.run(Snippet("open('/d/a').read()", directory="d"), files={"a": "1"})
+    assert result.value == "1"
+
+
 async def test_inputs_do_not_invent_a_missing_cwd_in_a_grant(node, project, dirs):
-    result = await node.run("echo ran", shell=True, cwd="/work/project/typo", dirs=dirs, files={"a": "1"})
+    source = Snippet("print('ran')", directory="/work/project/typo")  # as for `shell=True` with `cwd`
+    result = await node.run(source, dirs=dirs, files={"a": "1"})
     assert (result.ok, result.stdout, [*project.iterdir()]) == (False, "", [])
     assert "the working directory does not exist" in str(result.reason)
 
@@ -295,6 +300,16 @@ async def test_refused_step_writes_none_of_its_inputs(node, project, dirs, disk,
             )
         assert (on_disk(project.parent), await python.files.exists("/c")) == (before, False)
         await value_of(python, "", files={"/work/project/a": "3"})
+
+
+async def test_script_with_a_grant_gets_all_of_its_inputs_or_none(node, project, dirs):
+    (project / "host").touch()
+    script = Snippet("import json; print(json.x)", script=True)
+    files = {"json.py": "x = 1", "work/project/a": "1"}
+    refused = await node.run(script, dirs=dirs, files={**files, "work/project/host": "1"})
+    assert (refused.ok, on_disk(project)) == (False, {"host": ""})
+    assert (await node.run(script, dirs=dirs, files=files)).stdout == "1\n"
+    assert on_disk(project) == {"host": "", "a": "1"}
 
 
 async def test_input_reaches_a_folder_through_a_granted_link(node, project, dirs):

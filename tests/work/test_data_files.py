@@ -239,7 +239,7 @@ async def test_only_the_account_can_replace_a_file_of_the_queue(node):
     await add_as_guest(node, jobs, {"rules.py": "N = 2"})
     await jobs.add(["own"], files={"own": {"rules.py": "N = 3"}})
     done = await results(jobs)
-    assert "'rules.py' cannot be written: the queue has that path" in str(done["k"].reason)
+    assert "'/rules.py' cannot be written: the queue has that path" in str(done["k"].reason)
     assert done["own"].value == 3
 
 

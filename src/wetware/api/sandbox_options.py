@@ -101,7 +101,7 @@ class SandboxConstructor:
             id: Opens the kept sandbox with this id.
             args: The command-line arguments after argument 0.
             values: Global variables to define, by name.
-            files: Files to create in the in-memory current directory, by name. A result has the files that
+            files: Files to create in the current directory, even a granted one. A result has the files that
                 the code has created or changed.
             packages: What the code may import besides the standard library: requirements such as "jinja2>=3",
                 and directories of wheels as `Path`. If a directory is given, the package index (PyPI) is not

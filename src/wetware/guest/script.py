@@ -91,6 +91,10 @@ class Script:
         self._source, files = request["source"], request["files"]
         self._may_await, self._fetch = request.get("may_await"), request.get("fetch", ())
         self._modules = {f"/{name.lstrip('/')}": files[name] for name in files if name.endswith(".py")}
+        for name in request.get("uploaded", ()):
+            if name.endswith(".py"):
+                with open(path := f"/{name.lstrip('/')}", "rb") as file:  # noqa: PTH123 - `Path` is slower
+                    self._modules[path] = file.read()
         self._found: list[tuple[str, int]] = []
         self.path = "/script.py"
         while self.path in self._modules:

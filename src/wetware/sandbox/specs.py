@@ -25,7 +25,7 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
 
     Attributes:
         values: Global variables to define, by name.
-        files: Files to create in the in-memory current directory, by name. A result has the files that the
+        files: Files to create in the current directory, even a granted one. A result has the files that the
             code has created or changed.
         packages: What the code may import besides the standard library: requirements such as "jinja2>=3", and
             directories of wheels as `Path`. If a directory is given, the package index (PyPI) is not used.

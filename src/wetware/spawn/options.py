@@ -146,7 +146,7 @@ class Options(Values):
         role=Role.FOR_SOURCE | Role.AT_CREATION,
         kinds=_SOURCE,
         check=checks.by_name("a mapping of names to text or bytes"),
-        doc="Files to create in the in-memory current directory, by name. A result has the files that the "
+        doc="Files to create in the current directory, even a granted one. A result has the files that the "
         "code has created or changed.",
         stored=_AS_GIVEN,
         flag=Flag("--file"),

@@ -57,7 +57,7 @@ class SourceWorkSpec(CommonWorkSpec, total=False):
 
     Attributes:
         values: Global variables to define, by name.
-        files: Files to create in the in-memory current directory, by name. A result has the files that the
+        files: Files to create in the current directory, even a granted one. A result has the files that the
             code has created or changed.
         packages: The requirements that the source may import.
         imports: Modules to preload, from the standard library or `packages`, so that processes start faster.
