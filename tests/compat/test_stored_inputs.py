@@ -100,8 +100,27 @@ async def test_old_interpreter_gets_a_new_input_in_one_place(version, saved_by, 
     assert written == {"a": "55", "out": ""}
 
 
+async def test_interpreter_that_made_copies_is_refused_and_writes_only_in_its_directory(saved_by, tmp_path):
+    options = saved_by(FIRST_WITH_COPIES, {}, 2)
+    (tmp_path / "granted/data").write_text("old")
+    async with wetware.Node() as node:
+        for isolation in "process", "shared":
+            async with node.interpreter(isolation=isolation, **options) as python:
+                assert await value_of(python, "start('/app/g/x')", files={"g/x": "22"}) == "22"
+                await value_of(python, "os.chdir('/g')")
+                with pytest.raises(wetware.LocalError, match=r"other content .* '/tmp/data'"):
+                    await python.run("start('data')", files={"new": "", "data": "new"})
+                await value_of(python, "os.chdir('/app')")
+    assert [each.name for each in (tmp_path / "granted").iterdir()] == ["data"]
+    check_step_in_previous_release(tmp_path)
+
+
 def test_previous_release_gives_a_current_session_its_inputs_in_the_working_directory(saved_by, tmp_path):
     saved_by(None, {}, 2)
+    check_step_in_previous_release(tmp_path)
+
+
+def check_step_in_previous_release(tmp_path):
     step = """
 import asyncio, wetware
 async def main():

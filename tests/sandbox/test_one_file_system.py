@@ -6,6 +6,7 @@ import os
 import shutil
 import stat
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -20,7 +21,7 @@ from wetware.sandbox.session.running_interpreter import RunningInterpreter
 from wetware.sandbox.uploads import Upload
 from wetware.wasm.common import abi
 from wetware.wasm.files import file_store
-from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES
+from wetware.wasm.files.file_types import CREATE, MAX_TRANSFER_BYTES, FileError
 from wetware.wasm.python.command_files import shell_commands
 from wetware.wasm.wasi2 import input_files
 
@@ -260,18 +261,144 @@ async def test_replaced_input_keeps_its_mode_and_leaves_its_hard_link(node, proj
 
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", BOTH_WAYS)
-async def test_resumed_session_replaces_its_earlier_input(node, project, dirs, isolation):
+async def test_named_session_replaces_its_earlier_input_after_it_resumes(node, project, dirs, isolation):
+    for content in "12":
+        async with node.interpreter(keep=f"inputs-{isolation}", dirs=dirs, isolation=isolation) as python:
+            await value_of(python, "", files={"/work/project/a": content})
+    assert on_disk(project) == {"a": "2"}
+
+
+@pytest.mark.slow
+@pytest.mark.guarantee("input-files")
+@pytest.mark.parametrize("same_random", [False, True])
+async def test_fork_replaces_its_own_inputs_but_not_those_of_its_parent(node, project, dirs, same_random):
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, "os.chdir('/work/project')", files={"/work/project/a": "1"})
+        async with (await python.fork(same_random=same_random))[0] as fork:
+            with pytest.raises(LocalError, match="other content"):
+                await fork.run("", files={"a": "2"})
+            for content in "12":
+                await value_of(fork, "", files={"a": "1", "b": content})
+        await value_of(python, "", files={"a": "3"})
+    assert on_disk(project) == {"a": "3", "b": "2"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_session_started_from_a_save_does_not_replace_its_inputs(node, project, dirs, isolation):
     options = {"dirs": dirs, "isolation": isolation}
     async with node.interpreter(**options) as python:
         await value_of(python, "os.chdir('/work/project')", files={"/work/project/a": "1"})
         saved = await python.save()
-    (project / "host").touch()
     with pytest.raises(LocalError, match="other content"):
-        async with node.interpreter(start=saved, files={"b": "", "host": "2"}, **options) as python:
+        async with node.interpreter(start=saved, files={"b": "", "a": "2"}, **options) as python:
             await python.run("")
-    async with node.interpreter(start=saved, files={"a": "2"}, **options) as python:
-        assert await value_of(python, "text('a')") == "2"
-    assert on_disk(project) == {"a": "2", "host": ""}
+    async with node.interpreter(start=saved, files={"a": "1", "c": "2"}, **options) as python:
+        assert await value_of(python, "text('c')") == "2"
+    assert on_disk(project) == {"a": "1", "c": "2"}
+
+
+async def test_list_of_inputs_is_hidden_and_survives_the_clearing_of_tmp(node, project, dirs):
+    async with node.interpreter(dirs=dirs) as python:
+        source = "found = os.listdir('/tmp'); shutil.rmtree('/tmp', ignore_errors=True); found"
+        for content in "12":
+            assert await value_of(python, source, files={"/work/project/a": content}) == []
+    assert on_disk(project) == {"a": "2"}
+
+
+async def test_forged_list_of_inputs_does_not_make_the_host_read_a_huge_file(node, project, dirs):
+    source = f"""
+import struct
+os.truncate('/work/project/a', 1 << 40)
+with open({input_files.OWN_INPUTS_PATH!r}, 'r+b') as file:
+    file.seek(40)
+    file.write(struct.pack('<Q', 1 << 40))"""
+    async with node.interpreter(dirs=dirs) as python:
+        await value_of(python, source, files={"/work/project/a": "1"})
+        with pytest.raises(LocalError, match="other content"):
+            await python.run("", files={"/work/project/a": "2"})
+
+
+def test_kill_stops_the_hashing_of_a_file():
+    caller = SimpleNamespace(ending=None)
+
+    def read(_offset):
+        assert caller.ending is None
+        caller.ending = "killed"
+        return b""
+
+    with pytest.raises(FileError):
+        input_files._digest(caller, 3 * MAX_TRANSFER_BYTES, read)
+
+
+async def test_long_working_directory_is_charged_for_each_input_and_bounded(node):
+    deep = "/".join(["", *["d" * 200] * 19])
+    async with node.interpreter(limits={"memory": 64 << 20}) as python:
+        await value_of(python, f"os.makedirs({deep!r}); os.chdir({deep!r})")
+        with pytest.raises(LimitError, match="limit `memory`"):
+            await python.run("", files=dict.fromkeys(map(str, range(2000)), ""))
+        with pytest.raises(LocalError, match="name-too-long"):
+            await python.run("", files={f"{'e' * 200}/{'f' * 200}": ""})
+
+
+@pytest.mark.parametrize("has_links", [True, False])
+@pytest.mark.parametrize("other", ["1", "2"])
+async def test_input_that_another_run_places_first_is_compared(
+    node, project, dirs, monkeypatch, has_links, other
+):
+    link = file_store.FileStore.link
+
+    def late(store, *arguments):
+        assert not (project / "a").exists(), "it is visible before it is complete"
+        (project / "a").write_text(other)
+        if not has_links:
+            raise FileError(abi.EPERM)
+        link(store, *arguments)
+
+    monkeypatch.setattr(file_store.FileStore, "link", late)
+    result = await node.run("", dirs=dirs, files={"/work/project/a": "1"}, isolation="shared")
+    assert (result.ok, on_disk(project)) == (other == "1", {"a": other})
+
+
+async def test_input_is_written_although_the_file_system_has_no_hard_links(node, project, dirs, monkeypatch):
+    monkeypatch.setattr(file_store.FileStore, "link", Mock(side_effect=FileError(abi.EPERM)))
+    await value_of(node, "", dirs=dirs, files={"/work/project/in/a": "1"}, isolation="shared")
+    assert on_disk(project) == {"in": None, "in/a": "1"}
+
+
+async def test_input_uses_a_folder_that_another_run_creates_first(node, project, dirs, monkeypatch):
+    change = file_store.FileStore.create_or_remove
+
+    def late(store, *arguments):
+        (project / "in").mkdir(exist_ok=True)
+        change(store, *arguments)
+
+    monkeypatch.setattr(file_store.FileStore, "create_or_remove", late)
+    await value_of(node, "", dirs=dirs, files={"/work/project/in/a": "1"}, isolation="shared")
+    assert on_disk(project) == {"in": None, "in/a": "1"}
+
+
+async def test_refused_step_never_shows_its_input_to_another_run(node, project, dirs, monkeypatch):
+    seen, close = [], file_store.FileStore.close
+
+    def watched(store, number):
+        seen.append((project / "a").exists())
+        close(store, number)
+
+    monkeypatch.setattr(file_store.FileStore, "close", watched)
+    files = {"/work/project/a": "1", "/usr/bin/a": ""}
+    assert not (await node.run("", dirs=dirs, files=files, isolation="shared")).ok
+    assert (set(seen), on_disk(project)) == ({False}, {})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", BOTH_WAYS)
+async def test_concurrent_runs_share_their_identical_inputs(node, project, dirs, isolation):
+    files = {f"/work/project/in/{number}/a": bytes(1 << 20) for number in range(4)}
+    source = f"sum(map(os.path.getsize, {[*files]}))"
+    runs = [value_of(node, source, dirs=dirs, files=files, isolation=isolation) for _ in range(6)]
+    assert await asyncio.gather(*runs) == [4 << 20] * 6
+    assert len(on_disk(project)) == 9
 
 
 @pytest.mark.parametrize(
@@ -279,7 +406,8 @@ async def test_resumed_session_replaces_its_earlier_input(node, project, dirs, i
     [
         ({"/ro/x": ""}, LocalError, "'/ro/x' cannot be written: that place is read-only.*'/tmp/x'"),
         ({"/work/project/ro/x": ""}, LocalError, "that place is read-only"),
-        ({"/work/project/in/b/c": ""}, LocalError, "not-directory"),
+        ({"/work/project/in/b/c": ""}, LocalError, "'/work/project/in/b' cannot be written"),
+        ({f"/work/project/in/{'x' * 256}": ""}, LocalError, "name-too-long"),
         ({"/work/project/file/c": ""}, LocalError, "not-directory"),
         ({"/work/project/out/c": ""}, LocalError, "cannot be written"),
         ({"/work/project/full": "x" * 1001}, LocalError, "insufficient-space"),
@@ -379,6 +507,27 @@ DATA_FILES = {f"{DATA_FILE_PREFIX}/work/project/{name}": "1" for name in ("a", "
 async def test_data_file_stays_out_of_a_grant_and_catches_no_output(node, project, dirs, change, expected):
     await value_of(node, f"os.chdir('/work/project'); {change}", dirs=dirs, files=DATA_FILES)
     assert {name: text for name, text in on_disk(project).items() if text is not None} == expected
+
+
+@pytest.mark.parametrize("writable", [True, False])
+async def test_data_file_is_refused_if_a_grant_has_other_content(node, project, writable):
+    options = {"dirs": [Dir(project, "/work/project", writable=writable)], "files": DATA_FILES}
+    (project / "a").write_text("1")
+    assert await value_of(node, "text('/work/project/a')", **options) == "1"
+    (project / "a").write_text("2")
+    assert "other content there; use a name such as '/tmp/a'" in str((await node.run("", **options)).reason)
+
+
+@pytest.mark.parametrize("step", [1, -1])
+async def test_data_file_is_refused_at_the_path_of_a_granted_input(node, project, dirs, step):
+    files = dict([*DATA_FILES.items(), ("/work/project/a", "2")][::step])
+    assert "the queue has that path" in str((await node.run("", dirs=dirs, files=files)).reason)
+    assert on_disk(project) == {}
+
+
+async def test_data_file_cannot_be_the_list_of_inputs(node):
+    result = await node.run("", files={DATA_FILE_PREFIX + input_files.OWN_INPUTS_PATH: ""})
+    assert "cannot be written" in str(result.reason)
 
 
 async def test_data_file_in_a_read_only_grant_stays_in_memory(node, project):

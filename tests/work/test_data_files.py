@@ -253,9 +253,28 @@ async def test_data_file_does_not_shadow_a_directory_of_the_queue(node, tmp_path
     await jobs.use(
         f"{source}own.N, importlib.util.find_spec('x')", dirs={place: await node.blobs.put(folder)}
     )
-    await add_as_guest(node, jobs, {f"{place}/{name}.py".lstrip("/"): "N = 2" for name in ("own", "x")})
-    done = (await results(jobs))["k"]
-    assert done.value == (1, None), done.stderr
+    own, other = (f"{place}/{name}.py".lstrip("/") for name in ("own", "x"))
+    files = {"k": {own: "N = 1", other: ""}, "differs": {own: "N = 2"}}
+    await add_as_guest(node, jobs, source=f"await jobs.add({[*files]}, files={files})")
+    done = await results(jobs)
+    assert done["k"].value == (1, None), done["k"].stderr
+    assert "other content there; use a name such as '/tmp/own.py'" in str(done["differs"].reason)
+
+
+@pytest.mark.slow
+async def test_job_does_not_read_the_input_that_another_job_has_left_on_a_volume(tmp_path):
+    (volume := tmp_path / "volume").mkdir()
+    where = {"ns": "data", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with Node(data=tmp_path / "data") as node, Cluster(node, volumes={"v": volume}, **where):
+        jobs = await node.jobs("q")
+        await jobs.use("open('/vol/in.csv').read()", dirs={"/vol": "v:rw"})
+        await jobs.add(["first"], files={"first": {"vol/in.csv": "A"}})
+        assert (await results(jobs))["first"].value == "A"
+        await jobs.add(["own"], files={"own": {"vol/in.csv": "B"}})
+        await add_as_guest(node, jobs, {"vol/in.csv": "B"})
+        done = await results(jobs)
+    for name in "own", "k":
+        assert "other content there; use a name such as '/tmp/in.csv'" in str(done[name].reason)
 
 
 @pytest.mark.slow

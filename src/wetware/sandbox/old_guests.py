@@ -35,7 +35,14 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.saved import SavedSession
 
 __all__ = ["STEP_ENVIRONMENT_SOURCE", "background_work_source", "install_ahead_source", "resume_source"]
-__all__ += ["EXIT_CODE_SOURCE", "PACKAGES_SOURCE", "split_reply", "translate", "without_types"]
+__all__ += [
+    "EXIT_CODE_SOURCE",
+    "INPUTS_SOURCE",
+    "PACKAGES_SOURCE",
+    "split_reply",
+    "translate",
+    "without_types",
+]
 
 _MODULES: Final = "__import__('sys').modules"
 _BACKGROUND_WORK: Final = "wetware.guest.background_work"
@@ -83,6 +90,21 @@ vars(runner).setdefault("run", run_to_exit)
 """
 EXIT_CODE_SOURCE: Final = f"__import__('builtins').exec({_PATCH_EXIT!r}, {{}})"
 """Teaches the field `exit_code` to an interpreter of a release up to 0.3.0."""
+
+_PATCH_INPUTS: Final = """
+import contextlib, os
+from wetware.guest import uploads
+def announce():
+    from wetware.guest.runner.file_control import run_command
+    with contextlib.suppress(OSError):  # a host of 0.5.0
+        return run_command("/", "input-directory " + os.path.realpath(os.getcwd()))
+if hasattr(uploads, "copy_to_directory") and not hasattr(uploads, "announce"):
+    receive, copy, uploads.announce = uploads.receive, uploads.copy_to_directory, announce
+    uploads.receive = lambda sizes, **options: (sizes["files"] and announce(), receive(sizes, **options))[1]
+    uploads.copy_to_directory = lambda new, to: "" if type(new) is list and announce() else copy(new, to)
+"""
+INPUTS_SOURCE: Final = f"__import__('builtins').exec({_PATCH_INPUTS!r}, {{}})"
+"""Makes an interpreter of 0.5.0 name its directory before an upload, instead of copying the files there."""
 
 PACKAGES_SOURCE: Final = (
     f"[*({_MODULES}['wetware.guest.snippets']._runners[0].__dict__.get('_packages') or ())]"

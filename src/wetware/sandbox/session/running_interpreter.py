@@ -166,6 +166,8 @@ class RunningInterpreter:
                         await self.listener.on_started(self)
                     if self.upload_seconds and self.steps.ended is None:  # the node copies the files
                         await self.wait_for_files()
+                    for source in self.guest.late_sources if self.steps.ended is None else ():
+                        await self.steps.run(plain_request(source, "<start>"), seconds, None)
                     try:
                         await self._send_late_files(seconds)
                     finally:  # the session stays usable if they are refused

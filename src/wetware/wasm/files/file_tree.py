@@ -32,6 +32,7 @@ from wetware.wasm.files.file_types import (
     FILETYPE_FIFO,
     IN_MEMORY_DEVICE,
     MAX_TRANSFER_BYTES,
+    OWN_INPUTS_PATH,
     TRUNCATE,
     FileError,
     FileUser,
@@ -641,7 +642,7 @@ class FileTree(TreeLocks):
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
         out = []
-        hidden = self._unlisted_folders()
+        hidden = {*self._unlisted_folders(), self.node_at(OWN_INPUTS_PATH)}
         for number, (name, node) in enumerate(folder.content.items(), cookie + 1):
             if node.space is folder.space and node not in hidden:
                 encoded = name.encode(errors="replace")

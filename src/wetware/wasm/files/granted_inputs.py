@@ -105,8 +105,12 @@ def make_folders_above(granted: Place) -> Iterator[str]:
         try:
             granted.files.stat_at(granted.directory, 1, parent)
         except FileError:
-            granted.files.create_or_remove("path_create_directory", granted.directory, parent)
-            yield parent
+            try:
+                granted.files.create_or_remove("path_create_directory", granted.directory, parent)
+                yield parent
+            except FileError as error:
+                if error.number != abi.EEXIST:  # another sandbox may have been faster
+                    raise
 
 
 def _on_host(mounts: Mounts, place: Place) -> Place:

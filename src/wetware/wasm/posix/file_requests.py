@@ -9,7 +9,7 @@ import stat
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.common import abi
-from wetware.wasm.files.file_types import FILETYPE_FIFO, IN_MEMORY_DEVICE, FileError
+from wetware.wasm.files.file_types import FILETYPE_FIFO, FileError
 from wetware.wasm.posix.process_files import CREATE, DIRECTORY, TRUNCATE, ProcessFiles
 from wetware.wasm.posix.sandbox import LINUX_ERRNO
 from wetware.wasm.posix.sandbox_access import (
@@ -62,7 +62,7 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
         case "create" if not offset:
             _create(files, path, content)
         case "write" if not content:  # this only checks the permission
-            _open_regular(files, path, 0, write=True, moves_input=False).release()
+            _open_regular(files, path, 0, write=True).release()
         case "create" | "write":
             with _open_regular(
                 files, path, CREATE | TRUNCATE if operation == "create" else 0, write=True
@@ -103,16 +103,11 @@ def _perform(files: ProcessFiles, request: FileRequest) -> FileReply:
     return FileReply()
 
 
-def _open_regular(
-    files: ProcessFiles, path: str, flags: int, *, write: bool, moves_input: bool = True
-) -> Description:
+def _open_regular(files: ProcessFiles, path: str, flags: int, *, write: bool) -> Description:
     """Open a file, but not a device, which may have no end, or a pipe, whose peer would notice."""
     kind = abi.FILETYPE_REGULAR
     with contextlib.suppress(FileError):  # `open` reports it, or creates the file
-        found = files.stat(path)
-        kind = found.filetype
-        if write and moves_input and found.device == IN_MEMORY_DEVICE:
-            flags |= CREATE  # an input then moves into its grant, whichever request changes it
+        kind = files.stat(path).filetype
     if kind != abi.FILETYPE_REGULAR:
         raise FileError(abi.EISDIR if kind == abi.FILETYPE_DIRECTORY else abi.ESPIPE)
     return files.open(path, flags, read=not write, write=write)

@@ -6,6 +6,7 @@ Invariants:
 2. The files appear together, once the last byte has arrived, or not at all.
 3. A relative name starts at the working directory, which the guest names beforehand.
 4. Below a grant, a file is written to the host, unless it is only data: there it could be imported.
+   Either kind is refused if the host has other content in its place.
 5. On the host, it replaces only an unchanged input of the same sandbox, and never through a link. The list of
    those is a file in memory, so it is saved. Code that forges it gains nothing: it can write to the grant.
 """
@@ -32,6 +33,7 @@ from wetware.wasm.files.file_types import (
     EXCLUSIVE,
     MAX_PATH_BYTES,
     MAX_TRANSFER_BYTES,
+    OWN_INPUTS_PATH,
     FileError,
     FileUser,
 )
@@ -58,11 +60,9 @@ _REASONS: Final = {
     "is-directory": "is-directory (it is a directory or a link): use another name",
     "not-directory": "not-directory (its path leads through a file or a link): use another name",
 }
-_RESERVED_FOLDER: Final = "/tmp/.local/"  # noqa: S108 - in the sandbox
-_OWN_INPUTS_PATH: Final = f"{_RESERVED_FOLDER}.inputs"
-"""The list of invariant 5. No file that is only data can have this path."""
+_RESERVED_PATHS: Final = ("/tmp/.local/", f"{OWN_INPUTS_PATH}/")  # noqa: S108 - in the sandbox
 _OWN_INPUT: Final = struct.Struct("<32sQQ32s")
-"""An entry of that list: the digest of a path, and the file's inode, size and digest."""
+"""An entry of the list of invariant 5: the digest of a path, and the file's inode, size and digest."""
 _MAX_OWN_INPUTS: Final = 1 << 16
 _GIVEN_TIMES: Final = 0b0101
 """WASI's flags for setting the times of access and of modification."""
@@ -135,12 +135,12 @@ def _end_if_refused(refusal: str) -> None:
 
 def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
     memory, files = caller.handles.memory, list[InitialFile]()
-    held, refusal = 0, ""
+    held, refusal, directory = 0, "", caller.handles.view.input_directory if tree_of(caller) else "/"
     if count > MAX_FILES:  # or discarding empty files could take minutes, in one call
         raise trap(f"a request has {count} files (maximum {MAX_FILES})")
     for _ in range(count):
         name_size, size = FILE_HEADER.unpack(bytes((yield from _reading(caller, FILE_HEADER.size))))
-        held += ENTRY_BYTES + 4 * name_size + size
+        held += ENTRY_BYTES + 4 * name_size + 12 * len(directory) + size  # a file gets up to three paths
         if not refusal and name_size > MAX_PATH_BYTES:
             refusal = f"a file name has {name_size} bytes (maximum {MAX_PATH_BYTES})"
         if not refusal and not memory.hold(receive_files, held):
@@ -153,7 +153,7 @@ def _receiving(caller: Caller, count: int) -> Generator[None, None, str]:
             except UnicodeDecodeError:
                 refusal = f"the file name {name[:200]!r} is not UTF-8"
     memory.hold(receive_files, 0)  # the tree charges for them instead
-    return refusal or _add_files(caller, files)
+    return refusal or _add_files(caller, files, directory)
 
 
 def _reading(caller: Caller, size: int, *, keeps: bool = True) -> Generator[None, None, Chunks]:
@@ -220,47 +220,53 @@ def _divide(
             raise RefusedFileError(abi.EINVAL, name)
         path = mount_path(posixpath.join(directory, name))
         # bash's `source NAME` prefers a file on `PATH` to the queue's own, even if it is not executable.
-        if is_data and f"{path}/".startswith(_RESERVED_FOLDER):
-            raise _RefusalError(path, "that folder is for installed code")
+        if is_data and f"{path}/".startswith(_RESERVED_PATHS):
+            raise _RefusalError(path, "that place is for installed code and the sandbox's own records")
+        if len(path) > MAX_PATH_BYTES:
+            raise RefusedFileError(abi.ENAMETOOLONG, path)
         try:
             if is_unchecked and not name.startswith("/"):  # or an input would create a mistyped directory
                 is_unchecked = False
                 start = mounts.locate(directory or "/", follow=True, checks_modes=False)
                 start.files.stat_at(start.directory, 1, start.path)
-            place = None if is_data else mounts.place_in_grant(path)
+            if (place := mounts.place_in_grant(path)) is not None and is_data:
+                _unless_present(caller, _GrantedFile(place, content), {})  # the host's file would hide it
         except FileError as error:
             is_missing = error.number == abi.ENOENT
             raise _RefusalError(
                 path, "the working directory does not exist" if is_missing else error
             ) from None
-        if place is None:
+        if place is None or is_data:
             in_memory.append(InitialFile(path, content, is_data))
         else:
             granted[path] = _GrantedFile(place, content)
+    if taken := next((file.path for file in in_memory if file.path in granted), None):
+        raise RefusedFileError(abi.EEXIST, taken)
     return in_memory, [*granted.values()]
 
 
 def _add_with_granted(caller: Caller, in_memory: list[InitialFile], granted: list[_GrantedFile]) -> None:
     mounts: Mounts = caller.handles.view.mounts
     own: _OwnInputs = {}
-    if (node := mounts.tree.node_at(_OWN_INPUTS_PATH)) is not None and node.kind == abi.FILETYPE_REGULAR:
+    if (node := mounts.tree.node_at(OWN_INPUTS_PATH)) is not None and node.kind == abi.FILETYPE_REGULAR:
         size = min(node.size // _OWN_INPUT.size, _MAX_OWN_INPUTS) * _OWN_INPUT.size
         own = {row[0]: row[1:] for row in _OWN_INPUT.iter_unpack(copy_range(node.content, 0, size))}
     needed, paths = list[_GrantedFile](), list[str]()
     try:
         for file in granted:
             needed += _unless_present(caller, file, own)
-        with ExitStack() as undo:
+        with ExitStack() as cleanup:  # it removes only temporary names and empty folders
             for file in needed:
-                paths.append(_write(caller, file, own, undo))
+                paths.append(_write(caller, file, own, cleanup))
+            for file in needed:  # now that its folder exists, this finds what would refuse its name
+                if file.old_mode is None and _unless_present(caller, file, {}):
+                    caller.handles.files.check_writable(file.place.directory, file.place.path)
             if needed:
                 rows = [_OWN_INPUT.pack(key, *row) for key, row in own.items()][-_MAX_OWN_INPUTS:]
-                in_memory.append(_initial_file(_OWN_INPUTS_PATH, Chunks(b"".join(rows))))
+                in_memory.append(_initial_file(OWN_INPUTS_PATH, Chunks(b"".join(rows))))
             mounts.tree.add_initial_files(in_memory)
             for file, path in zip(needed, paths, strict=True):
-                if path != (place := file.place).path:
-                    place.files.rename(place.directory, path, place.directory, place.path)
-            undo.pop_all()
+                _put_in_place(caller, file, path)
     except RefusedFileError:
         raise
     except FileError as error:
@@ -284,10 +290,11 @@ def _unless_present(caller: Caller, file: _GrantedFile, own: _OwnInputs) -> list
     with suppress(FileError):  # a dangling link, or an unreadable file
         found = files.stat_at(directory, 1, path)
         is_own = entry.filetype == abi.FILETYPE_REGULAR and earlier[:2] == (entry.number, entry.size)
+        is_own = is_own and entry.size <= caller.limits.memory  # a forged entry could name a huge file
         if found.filetype == abi.FILETYPE_REGULAR and (is_own or found.size == len(file.content)):
             number = files.open(directory, 1, path, 0, read=True, write=False)
             try:
-                digest = _digest(found.size, lambda at: files.read(number, MAX_TRANSFER_BYTES, at))
+                digest = _digest(caller, found.size, lambda at: files.read(number, MAX_TRANSFER_BYTES, at))
             finally:
                 files.close(number)
             if digest == _digest_of(caller, file.content):
@@ -297,8 +304,8 @@ def _unless_present(caller: Caller, file: _GrantedFile, own: _OwnInputs) -> list
     raise _RefusalError(absolute, "a granted directory has other content there")
 
 
-def _write(caller: Caller, file: _GrantedFile, own: _OwnInputs, undo: ExitStack) -> str:
-    """Create a file on the host, and return its path. A replacement gets a temporary name."""
+def _write(caller: Caller, file: _GrantedFile, own: _OwnInputs, cleanup: ExitStack) -> str:
+    """Create a file on the host under a temporary name, so that no run sees a part of it. Return its path."""
     files, directory, path, absolute, *_ = file.place
 
     def remove(operation: str, created: str) -> None:
@@ -306,11 +313,10 @@ def _write(caller: Caller, file: _GrantedFile, own: _OwnInputs, undo: ExitStack)
             files.create_or_remove(operation, directory, created)
 
     for folder in make_folders_above(file.place):
-        undo.callback(remove, "path_remove_directory", folder)
-    if file.old_mode is not None:
-        path = posixpath.join(posixpath.dirname(path), f".ww-input-{os.urandom(8).hex()}")
+        cleanup.callback(remove, "path_remove_directory", folder)
+    path = posixpath.join(posixpath.dirname(path), f".ww-input-{os.urandom(8).hex()}")
     number = files.open(directory, 0, path, CREATE | EXCLUSIVE, read=False, write=True)
-    undo.callback(remove, "path_unlink_file", path)
+    cleanup.callback(remove, "path_unlink_file", path)
     try:
         if file.old_mode is not None:
             files.set_creation_mode(number, file.old_mode)
@@ -326,6 +332,16 @@ def _write(caller: Caller, file: _GrantedFile, own: _OwnInputs, undo: ExitStack)
     return path
 
 
+def _put_in_place(caller: Caller, file: _GrantedFile, temporary: str) -> None:
+    files, directory, path, *_ = file.place
+    if file.old_mode is None:
+        with suppress(FileError):  # another run has been faster, or the file system has no hard links
+            files.link(directory, 0, temporary, directory, path)
+            return
+    if file.old_mode is not None or _unless_present(caller, file, {}):
+        files.rename(directory, temporary, directory, path)
+
+
 def _key_of(path: str) -> bytes:
     return sha256(path.encode(errors="surrogatepass")).digest()
 
@@ -337,11 +353,13 @@ def _chunk(caller: Caller, content: Chunks | bytearray, start: int) -> bytes:
 
 
 def _digest_of(caller: Caller, content: Chunks | bytearray) -> bytes:
-    return _digest(len(content), lambda at: _chunk(caller, content, at))
+    return _digest(caller, len(content), lambda at: _chunk(caller, content, at))
 
 
-def _digest(size: int, read: Callable[[int], bytes]) -> bytes:
+def _digest(caller: Caller, size: int, read: Callable[[int], bytes]) -> bytes:
     digest = sha256()
     for at in range(0, size, MAX_TRANSFER_BYTES):
+        if caller.ending is not None:
+            raise FileError(abi.EIO)
         digest.update(read(at))
     return digest.digest()
