@@ -166,3 +166,26 @@ async def test_read_only_volume_refuses_the_writes_of_services_functions_and_san
             await asyncio.sleep(0.05)
     assert [each.name for each in volumes["a"].iterdir()] == ["old"]
     assert sorted(each.name for each in volumes["b"].iterdir()) == ["function", "sandbox", "service"]
+
+
+@pytest.mark.slow
+async def test_kept_sandbox_replaces_its_input_after_a_pause_but_its_fork_does_not(tmp_path):
+    (volume := tmp_path / "volume").mkdir()
+    where = {"ns": "inputs", "runtime": RuntimeDirectory(tmp_path / "run")}
+    async with (
+        wetware.Node(data=tmp_path / "data") as node,
+        wetware.Cluster(node, volumes={"v": volume}, **where),
+        wetware.connect(timeout=PATIENCE, **where) as client,
+    ):
+        reached = await client.reached()
+        await TokenAdmin(reached).set_template("writer", {"accounts": "all", "dirs": {"/v": "v:rw"}})
+        sandbox = reached.sandboxes[(await reached.sandboxes.create("writer")).id]
+        assert (await sandbox.run("", files={"/v/a": "1"})).ok
+        await sandbox.pause()  # two of them cannot use the volume at once
+        fork = reached.sandboxes[(await sandbox.fork()).id]
+        with pytest.raises(wetware.WetwareError, match="other content"):
+            await fork.run("", files={"/v/a": "2"})
+        await fork.pause()
+        await sandbox.resume()
+        assert (await sandbox.run("", files={"/v/a": "3"})).ok
+    assert (volume / "a").read_text() == "3"
