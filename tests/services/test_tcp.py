@@ -1,10 +1,12 @@
 """Connections through the TCP capability. The servers are on loopback."""
 
 import asyncio
+from ipaddress import IPv4Network
 
 import pytest
 from stream_server import stream_server
 
+from wetware.base.guest_protocol.tls_protocol import YES_ADDRESS
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.stream import drained
 from wetware.capnp.rpc.vat import Vat
@@ -84,6 +86,23 @@ async def test_guest_sockets_count_towards_the_limit_before_the_loop_sees_them(m
     sockets[0].close()
     while network.open:  # noqa: ASYNC110 - a few iterations of the loop
         await asyncio.sleep(0)
+
+
+async def test_new_names_displace_the_least_recently_used_without_taking_their_addresses(monkeypatch):
+    monkeypatch.setattr("wetware.services.tcp.guest_network.MAX_HOST_NAMES", 3)
+    monkeypatch.setattr(
+        "wetware.services.tcp.guest_network.PLACEHOLDER_NETWORK", IPv4Network("198.18.0.0/29")
+    )
+    network = GuestNetwork(None, None, ())
+    child = network.for_subprocess(())
+    (used,), (dropped,) = network.lookup("used.test"), network.lookup("dropped.test")
+    for number in range(20):
+        (address,) = child.lookup(f"{number}.test")
+        assert (network._host_of(address), network._host_of(used)) == (f"{number}.test", "used.test")
+        assert address != YES_ADDRESS
+        if 0 < number < 5:  # until the addresses have gone round
+            assert network._host_of(dropped) == dropped
+    assert len(network._placeholders) == 3
 
 
 async def test_unsent_bytes_stay_bounded_if_writes_are_cancelled_or_the_connection_is_closed(

@@ -22,6 +22,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+from collections import OrderedDict
 from functools import partial
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -57,6 +58,7 @@ __all__ = ["GuestNetwork"]
 PLACEHOLDER_NETWORK: Final = IPv4Network("198.18.0.0/15")
 """The address block reserved for benchmarking, which no Internet host uses."""
 MAX_HOST_NAMES: Final = 10_000
+"""How many names keep their placeholders. A further one displaces the least recently used."""
 MAX_SOCKETS: Final = 256
 _MAX_CACHED_PORTS: Final = 64
 _HOST_NAME_BYTES: Final = 400
@@ -75,6 +77,40 @@ class _HttpPort(NamedTuple):
 
     lacks_loopback_grant: bool = False
     secret_schemes: tuple[str, ...] = ()
+
+
+class _Placeholders:
+    """The placeholder addresses of recently used names, as offsets in `PLACEHOLDER_NETWORK`.
+
+    Offsets are assigned in rotation. So an address that a guest has kept after its name was displaced stands
+    for no host, until all others have been used. The grants check each connection's name in any case.
+    """
+
+    __slots__ = ("_last", "_names", "_offsets")
+
+    def __init__(self) -> None:
+        self._names: OrderedDict[int, str] = OrderedDict()
+        self._offsets: dict[str, int] = {}
+        self._last = 0  # the first address is `YES_ADDRESS`
+
+    def __len__(self) -> int:
+        return len(self._names)
+
+    def offset_of(self, name: str) -> int:
+        if name not in self._offsets:
+            while (offset := self._last % (PLACEHOLDER_NETWORK.num_addresses - 1) + 1) in self._names:
+                self._last = offset
+            if len(self._names) >= MAX_HOST_NAMES:
+                del self._offsets[self._names.popitem(last=False)[1]]
+            self._names[offset] = name
+            self._offsets[name] = self._last = offset
+        self._names.move_to_end(self._offsets[name])
+        return self._offsets[name]
+
+    def name_at(self, offset: int) -> str | None:
+        if offset in self._names:
+            self._names.move_to_end(offset)
+        return self._names.get(offset)
 
 
 class _GuestSocket:
@@ -279,11 +315,10 @@ class GuestNetwork:
 
     __slots__ = (
         "__weakref__",
-        "_by_name",
         "_has_activity",
         "_http_ports",
         "_lock",
-        "_names",
+        "_placeholders",
         "_usages",
         "_waker",
         "http",
@@ -312,8 +347,7 @@ class GuestNetwork:
         self.on_traffic: Callable[[int], None] | None = None
         self.tcp = None if tcp is None else Dialer(hook_of(tcp))
         self._lock = threading.Lock()
-        self._names: list[str] = []
-        self._by_name: dict[str, int] = {}
+        self._placeholders = _Placeholders()
         self._has_activity = False
         self._waker: Waker | None = None
 
@@ -321,7 +355,7 @@ class GuestNetwork:
         """Return a network with its own sockets, over the same capabilities and so the same leashes."""
         network = GuestNetwork(self.tcp, self.http, usages)
         # A process may pass an address that it has looked up to another.
-        network._lock, network._names, network._by_name = self._lock, self._names, self._by_name
+        network._lock, network._placeholders = self._lock, self._placeholders
         network._http_ports = self._http_ports
         network.tls_requests = self.tls_requests
         return network
@@ -341,13 +375,7 @@ class GuestNetwork:
         if parse_ip_literal(host) is not None:
             return [host]
         with self._lock:
-            at = self._by_name.get(host)
-            if at is None:
-                if len(self._names) >= MAX_HOST_NAMES:
-                    return []
-                at = self._by_name[host] = len(self._names)
-                self._names.append(host)
-        return [str(PLACEHOLDER_NETWORK[at + 1])]
+            return [str(PLACEHOLDER_NETWORK[self._placeholders.offset_of(host)])]
 
     def _describe_if_idle(self, query: str) -> list[str]:
         """Answer an `idle_query`. It names no stream, so all those to the same port must be idle."""
@@ -364,9 +392,9 @@ class GuestNetwork:
         """Return the name for which `lookup` has returned an address, or else the address."""
         parsed = parse_ip_literal(address)
         if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDER_NETWORK:
-            at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
+            at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address)
             with self._lock:
-                return self._names[at] if 0 <= at < len(self._names) else address
+                return self._placeholders.name_at(at) or address
         return address
 
     def connect(self, address: str, port: int, *, own_loopback: bool = False) -> _GuestSocket:
@@ -413,7 +441,7 @@ class GuestNetwork:
         """Estimate the memory that the sockets and the looked-up names keep alive."""
         buffers = sum(stream.held_bytes for stream in self.streams)
         buffers += self.tls_requests.held_bytes + self.tls_work.held_bytes
-        return buffers + self.open * _SOCKET_BYTES + len(self._names) * _HOST_NAME_BYTES
+        return buffers + self.open * _SOCKET_BYTES + len(self._placeholders) * _HOST_NAME_BYTES
 
     def release_socket(self) -> None:
         """Stop counting a connection that has ended."""
