@@ -18,6 +18,7 @@ import wetware
 from wetware import BrokenError, RemoteError, process_of
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.process.reasons import NodeLost
+from wetware.wasm.python import data_package
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 
@@ -51,6 +52,9 @@ def connected(nodes):
     return wetware.connect(nodes.nodes["anna"].address, key=nodes.client.key, runtime=runtime, timeout=120)
 
 
+@pytest.mark.skipif(
+    data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
+)
 async def test_parameter_server_outlives_a_worker(nodes, client, capsys):
     await parameter_server.main(client)
     assert capsys.readouterr().out == "250000 weights are between 3.0 and 3.0\n"

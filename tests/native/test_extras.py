@@ -66,7 +66,6 @@ def program(folder, requirements, source=""):
 def test_every_recipe_group_is_a_package_extra_and_install_hints_name_that_extra():
     recipes = [each for each in read_recipes().values() if each.group]
     compiled = {each.name: each.group for each in recipes if each.kind not in {"wheel", "programs"}}
-    compiled.pop("numpy", None)  # the index has one too
     assert {name: EXTRAS.get(name) for name in compiled} == compiled
     project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
     for group in {each.group for each in recipes}:

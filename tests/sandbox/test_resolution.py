@@ -21,7 +21,8 @@ from tiny_wheels import make_wheel
 from wetware.errors import LocalError
 from wetware.packages import download_cache
 from wetware.packages.accelerated import works_without_native_code
-from wetware.packages.fetch import Receiver
+from wetware.packages.declared import DeclaredDependencies
+from wetware.packages.fetch import Receiver, fetch
 from wetware.packages.findings import Finding, Kind
 from wetware.packages.index_wheels import fetch_index_wheels
 from wetware.packages.pip_choices import MAX_OLDER_RELEASES, Chooser
@@ -234,6 +235,25 @@ async def test_wheel_of_an_extra_is_preferred_unless_its_version_is_excluded(ind
     files, [found] = await deliver("fast")
     assert (min(files), found["kind"], found["usable"]) == (f"fast-1-{WASI}.whl", "precompiled", "1")
     assert min((await deliver("fast>1"))[0]) == f"fast-2-{WASI}.whl"
+
+
+@pytest.mark.slow
+async def test_numpy_of_the_index_is_refused_unless_it_is_given_by_path(index, tmp_path):
+    module = {"numpy.abi3.so": LIBRARY}
+    index.wheel("numpy", "2", files=module, tag=EMSCRIPTEN)
+    index.wheel("table", requires=["numpy"])
+    for name in "numpy", "table":
+        with pytest.raises(LocalError, match=r"numpy.* overflows silently at 32 bits: .*data"):
+            await asyncio.to_thread(fetch_index_wheels, [name])
+    files, [found] = await deliver("numpy")
+    assert (files, "32 bits" in found["message"], "`data`" in found["message"]) == ({}, True, True)
+    needed = DeclaredDependencies(None, tmp_path, ("numpy",), (), (), ())
+    for number, place in enumerate([index.folder, index.folder / f"numpy-2-{EMSCRIPTEN}.whl"]):
+        given = await asyncio.to_thread(fetch, needed, tmp_path / str(number), links=[place], say=print)
+        assert [each.name for each in given] == [f"numpy-2-{EMSCRIPTEN}.whl"]
+    make_wheel(tmp_path / "extras", "numpy", "1", files=module, tag=WASI)
+    assert f"numpy-1-{WASI}.whl" in (await deliver("table"))[0]
+    assert not (await deliver("numpy>1"))[0]
 
 
 @pytest.mark.nightly

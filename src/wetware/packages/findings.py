@@ -126,6 +126,8 @@ class Finding:
         if self.kind not in _PREDICATES:
             return self.detail
         subject, predicate = self.package + self.wanted, _PREDICATES[self.kind].format(self)
+        if (self.kind, self.package) == (Kind.NATIVE, "numpy"):
+            predicate += ", and its WebAssembly build in the index overflows silently at 32 bits"
         if self.chosen:
             through = f" (through {', '.join(self.required_by[1:])})" if self.required_by[1:] else ""
             needs = f"needs {subject}{through}, and that " if self.required_by else ""

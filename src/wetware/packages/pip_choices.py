@@ -10,6 +10,7 @@ This runs in pip's process (`guest_pip.py`). Invariants:
 4. On its way back from a release that needs native code, pip tries a bounded number of older ones. For a
    sandbox's pip, it also stops before the ancient ones (`retreats.py`).
 5. Only a file that pip has verified enters the cache, under the hash that the index gave for it.
+6. pip does not see the index's WebAssembly builds of numpy, whose default integer overflows at 32 bits.
 """
 # ruff: noqa: SLF001 - pip has no public interface
 
@@ -75,7 +76,7 @@ _MAX_EXAMINED_BYTES: Final = 24 << 20
 MAX_OLDER_RELEASES: Final = 100
 _MAX_TEXT_LENGTH: Final = 200
 _MAX_FINDINGS: Final = 100
-_KNOWN_NATIVE: Final = frozenset({*ALTERNATIVES, *EXTRAS, "numpy"})
+_KNOWN_NATIVE: Final = frozenset({*ALTERNATIVES, *EXTRAS})
 _KNOWN_UNUSABLE: Final = frozenset({*ALTERNATIVES, "mcp"})
 """See invariant 3. The last mcp without cryptography fails with each pydantic that runs in a sandbox."""
 _DEVIATIONS: Final = frozenset({Kind.NATIVE, Kind.SOURCE, Kind.PRECOMPILED})
@@ -88,6 +89,11 @@ def _is_portable(file: str) -> bool:
 
 def _is_webassembly(file: str) -> bool:
     return file.removesuffix(".whl").endswith(WASI_PLATFORM_TAGS)
+
+
+def _is_in(link: Link, places: set[Path]) -> bool:
+    """Return whether a link is to one of these files, or into one of these folders."""
+    return link.is_file and not places.isdisjoint({(path := Path(link.file_path)).resolve(), path.parent})
 
 
 def _has_unlinkable_code(wheel: Path) -> bool:
@@ -285,7 +291,11 @@ class Chooser:
             if place.scheme in {"", "file"}:
                 folder = url2pathname(place.path)
                 self._watch([folder, f"{folder}/{project_name}/index.html"])
-        return original(project_name)
+        found = original(project_name)
+        if normalize_package_name(project_name) != "numpy":
+            return found
+        given = {Path(place).resolve() for place in finder.find_links}
+        return [each for each in found if not _is_webassembly(each.link.filename) or _is_in(each.link, given)]
 
     def _evaluate(self, original: Callable[[Link], object], evaluator: LinkEvaluator, link: Link) -> object:
         name, file = evaluator._canonical_name, link.filename

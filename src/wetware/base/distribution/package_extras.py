@@ -1,4 +1,4 @@
-"""The sandbox packages that wetware's pip extras install, because PyPI has no WASI wheels for them."""
+"""The sandbox packages that wetware's pip extras install, because PyPI has no usable WASI wheels."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ COMPRESSION: Final = "wetware-compression"
 """The package with the native modules behind `bz2` and `lzma`."""
 
 EXTRAS: Final = {
-    **dict.fromkeys(("asyncpg", "lxml", "pandas", "regex", COMPRESSION), "data"),
+    **dict.fromkeys(("asyncpg", "lxml", "numpy", "pandas", "regex", COMPRESSION), "data"),
     **dict.fromkeys(("kiwisolver", "matplotlib", "pillow"), "plots"),
     **dict.fromkeys(("scikit-learn", "scipy"), "science"),
     **dict.fromkeys(("bcrypt", "cffi", "cryptography", "meteorjson", "ormsgpack"), "crypto"),

@@ -1,4 +1,4 @@
-"""Warns when a program uses a numpy from the package index: its 32-bit integers overflow silently."""
+"""Warns when a program was given PyPI's numpy by path: its 32-bit integers overflow silently."""
 
 from __future__ import annotations
 
