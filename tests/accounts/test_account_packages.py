@@ -226,6 +226,32 @@ async def test_packages_of_jobs_and_functions_are_counted_and_purged(tmp_path, i
 
 
 @pytest.mark.slow
+async def test_only_work_of_an_earlier_release_keeps_the_numpy_of_the_index(tmp_path, index, monkeypatch):
+    files = {"numpy/_core/_multiarray_umath.abi3.so": b"\0asm\1\0\0\0\0\x0f\x08dylink.0\1\4\0\0\0\0"}
+    make_wheel(tmp_path / "index/numpy", "numpy", files=files, tag="cp314-cp314-pyemscripten_2026_0_wasm32")
+    monkeypatch.setattr("wetware.wasm.python.data_package.wheels", dict)
+    source = "async def f():\n    return 1"
+
+    async def outcome(jobs):
+        await jobs.use("1", packages=["numpy"])
+        await jobs.add(["a"])
+        return [done async for done in jobs.results()][-1]
+
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        client = (await cluster.login("ada")).client
+        with monkeypatch.context() as earlier:
+            for module in "jobs", "function_definitions":
+                earlier.setattr(f"wetware.work.{module}.with_typed_calls", dict)
+            assert (await outcome(await client.jobs("old"))).value == 1
+            await client.functions.start(source, name="old", packages=["numpy"])
+        await client.functions.start(source, name="old", packages=["numpy"])  # it is the same start
+        assert (await client.functions.wait("old")).value == 1
+        assert "32 bits" in str(await outcome(await client.jobs("new")))
+        new = await client.functions.start(source, packages=["numpy"])
+        assert "32 bits" in str(await client.functions.wait(new))
+
+
+@pytest.mark.slow
 async def test_kept_sandbox_has_its_templates_packages_after_waking_on_another_node(tmp_path, index):
     index.add("first")
     async with kept_cluster(tmp_path, 2) as cluster:

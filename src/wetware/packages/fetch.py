@@ -93,12 +93,14 @@ class Receiver:
         sources: Whether it can build source archives.
         interactive: Whether a user or an agent has run pip, and can react to an error. A retreat to older
             releases is then bounded (`retreats.py`), and its cause is reported at once.
+        takes_index_numpy: Whether it may get the index's numpy, as work that 0.5.0 has stored does.
     """
 
     prefers_pure: bool = False
     webassembly: bool = True
     sources: bool = False
     interactive: bool = False
+    takes_index_numpy: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,6 +196,7 @@ def resolve(
                 "precompiled": precompiled,
                 "cache": str(cache or ""),
                 "interactive": receiver.interactive,
+                "takes_index_numpy": receiver.takes_index_numpy,
             }
             options = [
                 *("--constraint", str(pins), guest_pip.CHOICES_OPTION + json.dumps(choices)),

@@ -10,7 +10,7 @@ This runs in pip's process (`guest_pip.py`). Invariants:
 4. On its way back from a release that needs native code, pip tries a bounded number of older ones. For a
    sandbox's pip, it also stops before the ancient ones (`retreats.py`).
 5. Only a file that pip has verified enters the cache, under the hash that the index gave for it.
-6. pip does not see the index's WebAssembly builds of numpy, whose default integer overflows at 32 bits.
+6. By default, pip does not see the index's WebAssembly builds of numpy, whose integers overflow at 32 bits.
 """
 # ruff: noqa: SLF001 - pip has no public interface
 
@@ -160,7 +160,7 @@ class Chooser:
         webassembly: Whether the receiver can link native modules. If not, optional ones are removed.
         precompiled: The version of each package that is pinned to the wheel of an installed extra.
         cache: A directory of earlier downloads, or "".
-        interactive: See `Receiver`.
+        interactive, takes_index_numpy: See `Receiver`.
     """
 
     def __init__(
@@ -172,7 +172,9 @@ class Chooser:
         precompiled: dict[str, str],
         cache: str,
         interactive: bool = False,
+        takes_index_numpy: bool = False,
     ) -> None:
+        self._takes_index_numpy = takes_index_numpy
         self._is_interactive = interactive
         self._report, self._cache = Path(report), cache
         self._allows_sources, self._allows_webassembly, self._precompiled = sources, webassembly, precompiled
@@ -292,7 +294,7 @@ class Chooser:
                 folder = url2pathname(place.path)
                 self._watch([folder, f"{folder}/{project_name}/index.html"])
         found = original(project_name)
-        if normalize_package_name(project_name) != "numpy":
+        if self._takes_index_numpy or normalize_package_name(project_name) != "numpy":
             return found
         given = {Path(place).resolve() for place in finder.find_links}
         return [each for each in found if not _is_webassembly(each.link.filename) or _is_in(each.link, given)]

@@ -20,6 +20,7 @@ import contextlib
 import errno
 import json
 import logging
+import re
 import sys
 import zipfile
 from collections.abc import Iterator
@@ -29,7 +30,7 @@ from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
-from wetware.base.distribution.package_extras import COMPRESSION
+from wetware.base.distribution.package_extras import COMPRESSION, extra_advice
 from wetware.base.system.atomic_files import write_atomically
 from wetware.base.system.locks import directory_lock
 from wetware.base.system.private_directory import cache_root, private_directory
@@ -40,6 +41,7 @@ from wetware.packages.declared import header_requirements, is_index_requirement
 from wetware.sandbox.connection import os_error
 from wetware.spawn.options import check_values
 from wetware.wasm.limits import Limits
+from wetware.wasm.linking.shared_library import EMSCRIPTEN_MARK
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN_FILE_NAME, SNIPPET_RUNNER_SOURCE, create_archive, unbundle
 from wetware.wasm.python.compression import mentions_compression, with_compression
@@ -83,6 +85,7 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
 
 _program_paths: Final[dict[tuple[object, ...], Path]] = {}
 """Cached program paths, by requirements and imports. Programs with local wheels are not cached."""
+_NUMPY_CORE: Final = re.compile(r"numpy/_core/_multiarray_umath\.[^/]*so")
 _MAX_CACHED_PATHS: Final = 100
 _MAX_CACHED_BUNDLES: Final = 4
 """Few, because a program with packages can take tens of megabytes."""
@@ -95,6 +98,7 @@ async def program_with_packages(
     *,
     node: Spawner | None = None,
     isolation: IsolationMode | None = None,
+    is_new_work: bool = False,
 ) -> Path:
     """Return the path of a program that runs snippets with these packages, building it if needed.
 
@@ -104,6 +108,7 @@ async def program_with_packages(
         imports: The modules to import before a snippet starts.
         node: The `Node` or `RemoteNode` that compiles the modules of a newly built program.
         isolation: The isolation of the process that imports them for that purpose.
+        is_new_work: Whether an account's work was defined since 0.6. Other work keeps the index's numpy.
 
     Raises:
         LocalError: A package does not exist, or has native code that cannot be linked.
@@ -128,6 +133,8 @@ async def program_with_packages(
         path, made = of_account
     else:
         path, made = await asyncio.to_thread(get_or_build_program, requirements, links, modules)
+    if not links and (is_new_work or not of_account):  # the user's cache can have a program of 0.5.0
+        _refuse_index_numpy(path)
     if modules and isolation != "shared" and not of_account:  # stored work must keep running
         _check_modules_exist(path, modules)
     uncompiled = made and (bool(links) or data_package.resolve_to_installed_wheels(requirements) is None)
@@ -166,6 +173,17 @@ def _bundle(own: tuple[tuple[str, bytes], ...], packages: Path | None, modules: 
 def _check_modules_exist(program: Path, modules: bytes) -> None:
     with zipfile.ZipFile(program) as archive:
         check_modules_in(archive.namelist(), modules)
+
+
+@lru_cache(_MAX_CACHED_PATHS)
+def _refuse_index_numpy(program: Path) -> None:
+    with zipfile.ZipFile(program) as archive:
+        core = next((name for name in archive.namelist() if _NUMPY_CORE.fullmatch(name)), None)
+        if core is not None and archive.read(core).endswith(EMSCRIPTEN_MARK):
+            raise LocalError(
+                "the index's numpy overflows silently at 32 bits: install the extra `data` where the code "
+                f"runs ({extra_advice('data')}), and allow its version of numpy"
+            )
 
 
 def check_modules_in(paths: Iterable[str], modules: bytes) -> None:

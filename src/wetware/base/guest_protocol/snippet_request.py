@@ -27,6 +27,7 @@ __all__ = [
     "MAX_FILE_BYTES",
     "MAX_TRACEBACK_LENGTH",
     "MAX_VALUE_BYTES",
+    "NEW_WORK_MARK",
     "OLD_SWITCHES",
     "PLAIN_VARIABLE",
     "REFUSED_FOR_FILES",
@@ -70,6 +71,8 @@ MAX_TRACEBACK_LENGTH: Final = 50_000
 """The maximum number of characters in the traceback of a reply."""
 JOB_VARIABLE: Final = "WW_FAIL_ON_UNSTARTED_CALLS"
 """Set to "1" in the environment of a Python job, which never sees it (`guest/unstarted.py`)."""
+NEW_WORK_MARK: Final = "WW_TYPED_CALLS"
+"""The variable that marks stored work as defined since 0.6. 0.5.0 refuses any new field or option."""
 PLAIN_VARIABLE: Final = "WW_PLAIN_CALLS"
 """Set to "1" for a program that was stored before 0.6, which never sees it (`work/stored_spec.py`)."""
 FILES_VARIABLE: Final = "WW_NAMES_OF_FILES"

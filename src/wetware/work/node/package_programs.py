@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.base.system.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import BrokenError, LimitError, LocalError, WetwareError
+from wetware.packages.fetch import Receiver
 from wetware.packages.findings import Finding, Kind
 from wetware.packages.index_wheels import check_allowed, check_requirements, fetch_index_wheels
 from wetware.sandbox.packages import build_program, cached_program_path, get_or_build_program
@@ -60,6 +61,8 @@ MAX_CONCURRENT_BUILDS: Final = 2
 FAILURE_REUSE_SECONDS: Final = 10.0
 """How long a build's error answers the same request. Otherwise each job of a queue would run pip."""
 _LABEL: Final = "packages"
+_WORK: Final = Receiver(takes_index_numpy=True)
+"""`program_with_packages` refuses that numpy for work that was defined since 0.6."""
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -182,7 +185,9 @@ def _build(request: _Request) -> tuple[bytes, list[str]]:
     limit = MAX_BUNDLE_BYTES if request.limit is None else request.limit
 
     def fetch(requirements: Sequence[str]) -> list[Wheel]:
-        wheels = fetch_index_wheels(requirements, allowed=request.allowed, max_bytes=limit, note=_log_finding)
+        wheels = fetch_index_wheels(
+            requirements, receiver=_WORK, allowed=request.allowed, max_bytes=limit, note=_log_finding
+        )
         names.extend(wheel.name for wheel in wheels)
         return wheels
 
