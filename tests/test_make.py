@@ -97,7 +97,7 @@ def test_agent_frameworks_are_installed_only_for_the_slower_suites(make):
         "langchain-tests",
         "smolagents",
     ]
-    web = ["aiosqlite", "django", "gunicorn", "sqlalchemy[asyncio]"]
+    web = ["aiosqlite", "django", "gunicorn", "psycopg[binary]", "sqlalchemy[asyncio]"]
     records = ["attrs", "msgspec", "peewee", "sqlmodel"]
     assert sorted(need.partition(">")[0] for need in agents - dev) == sorted(frameworks + web + records)
 

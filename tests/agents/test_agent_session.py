@@ -22,7 +22,7 @@ def test_session_restarts_after_system_exit_and_keeps_its_tools():
 
     with Session() as session:
         session.define({"double": double})
-        assert "restarted" in format_result(session.run("x = 1\nraise SystemExit"))
+        assert "restarted" in format_result(session.run("x = 1\nimport os; os._exit(0)"))
         assert format_result(session.run("double(2), 'x' in globals()")) == "(4, False)"
 
 
@@ -87,7 +87,7 @@ def test_call_does_not_wait_forever_for_one_that_the_framework_rejected(monkeypa
 
 def test_setup_does_not_swallow_the_notice_of_a_restart():
     with Session() as session:
-        session.run("import sys\nend = sys.exit")
+        session.run("import os\nend = lambda: os._exit(0)")
         session.set_up("globals().get('end', int)()")
         session.define({"one": lambda: 1})
         assert "restarted" in session.run("one()").stderr

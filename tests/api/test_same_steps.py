@@ -150,9 +150,11 @@ def test_exit_ends_the_step_with_its_code(sandbox):
             assert (copy.run("exit(4)").exit_code, copy.run("x").value) == (4, 6)
 
 
-async def test_exit_ends_an_agents_interpreter_and_its_result_has_the_loss():
+async def test_only_a_crash_ends_an_agents_interpreter_and_its_result_has_the_loss():
     async with wetware.Node() as node, AsyncSession(node, isolation="shared") as session:
-        assert [each.kept for each in (await session.run("exit(0)")).result.losses] == ["files"]
+        step = await session.run("import os; exit(3)")
+        assert (step.result.exit_code, step.result.losses, step.ended) == (3, (), None)
+        assert [each.kept for each in (await session.run("os._exit(0)")).result.losses] == ["files"]
         assert not (await session.run("pass")).result.losses
 
 

@@ -8,7 +8,6 @@ from wetware import Http
 from wetware.admin.command_error import CommandError
 from wetware.cli.leash_file import apply_leash_file
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.validation import _warn
 
 
 @pytest.fixture
@@ -25,7 +24,7 @@ async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
     async with WebServer({"/": "hello"}) as web:
         made = Http(f"site.test={web.at}")
         held, tcp, _ = apply_leash_file(
-            made, None, rules('[http]\nmax_calls = { get = 1 }\nuntil = "1h"\nrecord = "calls.log"')
+            made, None, rules('[http]\nmax_calls = { GET = 1 }\nuntil = "1h"\nrecord = "calls.log"')
         )
         assert tcp is None
         assert (await held.client.get(url="http://site.test/")).response.status == 200
@@ -34,7 +33,7 @@ async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
         made.released()
     first, second = (tmp_path / "calls.log").read_text().splitlines()
     assert "Z get(url='http://site.test/') -> 200 " in first
-    assert second.endswith("refused: all 1 calls of get that were granted are used up")
+    assert second.endswith("refused: all 1 calls of GET that were granted are used up")
 
 
 def test_capabilities_are_unchanged_without_a_leash_file():
@@ -75,7 +74,7 @@ def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
     [
         ("[http]\nmax_calls = { POST = 5 }\nask = true", "DELETE, GET, HEAD, OPTIONS, PATCH, PUT"),
         ("[http]\nonly = ['GET', 'POST']\nmax_calls = { POST = 5 }", "GET"),
-        ("[http]\nonly = ['post']", "POST"),
+        ("[http]\nonly = ['POST']", "POST"),
         ("[http]\nmax_calls = 5", "nothing"),
         ("[http]\nask = true", "nothing"),
         ("", "all calls"),
@@ -84,16 +83,12 @@ def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
 def test_unrestricted_requests_are_stated_at_the_start(rules, capsys, text, calls):
     apply_leash_file(Http("example.org"), None, rules(text))
     out, err = capsys.readouterr()
-    # Warnings reach standard error only if an earlier test has set up the command's logging.
-    stated = [line for line in err.splitlines() if not line.startswith("ww: in the rules of a leash")]
-    assert (out, stated) == ("", [f"ww: [http] allows without a limit or approval: {calls}"])
+    assert (out, err) == ("", f"ww: [http] allows without a limit or approval: {calls}\n")
 
 
-def test_approvers_and_a_lower_case_http_method_are_stated_at_the_start(rules, capsys, caplog):
-    _warn.cache_clear()
-    apply_leash_file(Http("example.org"), None, rules("[http]\nonly = ['get']\nask = 'ada'"))
+def test_approvers_are_stated_at_the_start(rules, capsys):
+    apply_leash_file(Http("example.org"), None, rules("[http]\nonly = ['GET']\nask = 'ada'"))
     assert "[http] asks these accounts for approval: 'ada'" in capsys.readouterr().err
-    assert "allows just `get()`: write 'GET'" in caplog.text
 
 
 def test_unrestricted_methods_of_an_object_are_stated_at_the_start(rules, capsys, tmp_path, monkeypatch):

@@ -10,10 +10,10 @@ import pytest
 from wetware import Channel, Node, leash, schema
 from wetware.base.values import plain_data
 from wetware.capnp.client import Client, hook_of
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
 from wetware.leashes.effects import EFFECTS, Effect, class_names, interface_of
 from wetware.leashes.rules import NeedsApproval
-from wetware.leashes.validation import _warn, parse_rules
+from wetware.leashes.validation import parse_rules
 from wetware.schema.capstore_capnp import CapStore, VersionedStore
 from wetware.schema.channel_capnp import Chan
 from wetware.schema.host_object_capnp import HostObject
@@ -76,8 +76,6 @@ async def test_limits_and_approvers_extend_to_the_same_effect_but_only_does_not(
 
 def test_own_rule_of_a_method_takes_precedence_over_an_extended_one():
     put, swap = Effect("set", ("compareAndSet",)), Effect("compareAndSet", ("set",))
-    rules = parse_rules({"max_calls": {"set": 0, "compareAndSet": 1}}, VersionedStore, from_file=True)
-    assert [bool(rules.decide(effect)) for effect in (put, swap, swap)] == [True, False, True]
     rules = parse_rules({"max_calls": {"set": 1}, "ask": ["compareAndSet"]}, VersionedStore, from_file=True)
     assert [rules.decide(effect) for effect in (swap, put, put)] == [NeedsApproval(""), "", NeedsApproval("")]
 
@@ -169,31 +167,26 @@ async def test_object_that_is_passed_through_itself_stays_leashed(store):
 
 @pytest.mark.parametrize("from_file", [False, True])
 @pytest.mark.parametrize(
-    ("table", "verdict", "warning"),
+    ("table", "problem"),
     [
-        ({"max_calls": {}, "ask": True}, NeedsApproval(""), "empty `max_calls`"),
-        ({"ask": "true"}, NeedsApproval(""), "remove the quotes"),
-        ({"ask": {"set": "True"}}, NeedsApproval(""), "remove the quotes"),
-        ({"ask": "false", "max_calls": 0}, "no calls were granted", "remove the quotes"),
-        ({"ask": "no"}, NeedsApproval("no"), "approver's account"),
-        ({"ask": []}, "", "empty `ask`"),
-        ({"max_calls": {"set": 1, "compareAndSet": 1}}, "", "limits add up"),
+        ({"max_calls": {}, "ask": True}, "empty `max_calls`"),
+        ({"ask": "true"}, "without quotes"),
+        ({"ask": {"set": "True"}}, "without quotes"),
+        ({"ask": "false", "max_calls": 0}, "without quotes"),
+        ({"ask": "no"}, "would name an account"),
+        ({"ask": []}, "empty `ask`"),
+        ({"dry_run": "false"}, "without quotes"),
+        ({"max_calls": {"set": 1, "compareAndSet": 1}}, "limits would add up"),
     ],
 )
-def test_doubtful_rule_gets_its_evident_reading_and_a_warning(caplog, from_file, table, verdict, warning):
-    _warn.cache_clear()
-    assert parse_rules(table, VersionedStore, from_file=from_file).decide(Effect("set")) == verdict
-    (message,) = caplog.messages
-    assert warning in message
+def test_probable_slip_in_a_rule_is_refused(from_file, table, problem):
+    with pytest.raises(LocalError, match=problem):
+        parse_rules(table, VersionedStore, from_file=from_file)
 
 
 async def call(held):
     answer = await held.client._as(HostObject).call(arguments=plain_data.encode([[], {}]))
     return plain_data.decode(bytes(answer.result))
-
-
-async def test_quoted_false_is_not_a_dry_run():
-    assert await call(leash(lambda: "paid", dry_run="false")) == "paid"
 
 
 def test_leash_can_be_revoked_after_its_event_loop_has_closed():

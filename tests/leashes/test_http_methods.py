@@ -5,7 +5,6 @@ from web_server import WebServer
 
 from wetware import Http, leash
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.validation import _warn
 
 URL = "http://site.test/"
 
@@ -34,30 +33,16 @@ async def test_post_and_request_share_one_limit(site):
     assert await send(http, "GET") == 200
 
 
-@pytest.mark.parametrize(
-    ("rules", "advice"),
-    [
-        ({"max_calls": {"post": 1}}, ["write 'POST'"]),
-        ({"ask": {"get": deny}, "only": ["GET"]}, ["write 'GET'"]),
-        ({"max_calls": {"request": 1}}, []),
-        ({"max_calls": {"request": 1}, "only": ["request"]}, []),
-        ({"max_calls": {"POST": 1}, "only": ["post", "request"]}, []),
-    ],
-)
-def test_lower_case_http_rule_logs_one_warning(caplog, rules, advice):
-    _warn.cache_clear()
-    for _ in range(2):
-        leash(Http("site.test"), **rules)
-    assert [message.rpartition(": ")[2] for message in caplog.messages] == advice
+async def test_lower_case_method_is_accepted_beside_request(site):
+    assert await send(leash(site, max_calls={"POST": 1}, only=["post", "request"]), "POST") == 200
 
 
 @pytest.mark.parametrize("rpc_method", ["post", "request"])
 @pytest.mark.parametrize(
     ("rules", "allowed", "message"),
     [
-        ({"max_calls": {"post": 1}}, 1, "all 1 calls of post"),
+        ({"max_calls": {"POST": 1}}, 1, "all 1 calls of POST"),
         ({"max_calls": {"request": 1}}, 1, "all 1 calls of request"),
-        ({"ask": {"post": deny}, "max_calls": {"request": 5}}, 0, "did not permit it"),
         ({"ask": {"request": deny}}, 0, "did not permit it"),
         ({"only": ["GET"]}, 0, "POST was not granted"),
         ({"ask": {"request": lambda _: True, "POST": deny}}, 0, "did not permit it"),
@@ -86,19 +71,17 @@ async def test_approver_for_request_decides_what_an_http_method_limit_does_not_c
         assert len(asked) == approvals
 
 
-async def test_only_get_does_not_allow_request(site):
-    with pytest.raises(WetwareError, match="GET was not granted; granted: get"):
-        await send(leash(site, only=["get"]), "GET")
-
-
 @pytest.mark.parametrize(
     ("rules", "message"),
     [
         ({"max_calls": {"PSOT": 1}}, "no method 'PSOT'.*POST"),
         ({"ask": ["PSOT"]}, "no method 'PSOT'"),
         ({"only": "GET"}, "must be a list"),
+        ({"only": ["get"]}, "write 'GET'"),
+        ({"max_calls": {"post": 1}}, "write 'POST'"),
+        ({"ask": {"get": deny}, "only": ["GET"]}, "write 'GET'"),
     ],
 )
-def test_rule_that_would_match_nothing_is_rejected(rules, message):
+def test_rule_that_would_not_match_its_http_method_is_rejected(rules, message):
     with pytest.raises(LocalError, match=message):
         leash(Http("site.test"), **rules)

@@ -5,6 +5,7 @@ import contextvars
 import sqlite3
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -62,9 +63,10 @@ async def call(client, *arguments, number=""):
 @pytest.mark.parametrize(
     ("kind", "call_in", "blocking", "awaited"),
     [
-        ("capability", None, "node node node", "node node node"),
+        ("capability", None, "caller node node", "thread caller caller"),
         ("capability", "thread", "thread node node", "thread caller caller"),
-        ("tool", None, "thread thread thread", "thread caller caller"),
+        ("tool", None, "thread node node", "thread caller caller"),  # this thread runs an event loop
+        ("tool", "thread", "thread thread thread", "thread caller caller"),
         *(
             (kind, *row)
             for kind in ("capability", "tool")
@@ -83,6 +85,80 @@ async def test_functions_run_where_the_reference_says(kind, call_in, blocking, a
 
 
 @pytest.mark.slow
+def test_tool_runs_in_the_calling_thread_and_may_run_a_loop_even_in_a_notebook():
+    async def cell():
+        return session.run("nested()").value
+
+    with Session() as session:
+        session.define({"nested": lambda: asyncio.run(where_async())})
+        assert session.run("nested()").value == "caller"
+        assert asyncio.run(cell()) == "thread"
+
+
+class Account:
+    def who(self):
+        return USER.get()
+
+    async def who_async(self):
+        return USER.get()
+
+    def rows(self):
+        yield USER.get()
+
+    async def rows_async(self):
+        yield USER.get()
+
+    def child(self):
+        return exported(Account())
+
+    async def call_back(self, callback: Callable[..., Awaitable[str]]):
+        return await callback(self.who)
+
+
+ASK_USER = """[
+    await account.who(), await account.who_async(), await anext(await account.rows()),
+    await anext(await account.rows_async()), await (await account.child()).who(),
+    await account.call_back(lambda who: who()),
+]"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("call_in", [None, "thread", "node"])
+@pytest.mark.parametrize("is_leashed", [False, True])
+async def test_functions_and_a_leashs_callbacks_get_the_context_of_their_step(node, call_in, is_leashed):
+    def note(_call):
+        seen.add(USER.get())
+        return True
+
+    USER.set("ada")
+    seen, account = set(), exported(Account())
+    granted = leash(account, ask=note, record=note) if is_leashed else account
+    given = {"capabilities": {"account": granted}, "call_in": call_in}
+    async with node.interpreter(**given) as python:
+        for name in "bob", "eve":
+            USER.set(name)
+            seen.clear()
+            assert (await python.run(ASK_USER)).value == [name] * 6
+            assert (await node.run(ASK_USER, **given)).value == [name] * 6
+            assert seen == ({name} if is_leashed else set())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("call_in", [None, "thread", "node"])
+def test_blocking_runs_sessions_and_tools_get_the_context_of_their_step(call_in):
+    def serve():
+        USER.set("ada")
+        given = {"capabilities": {"account": exported(Account())}, "call_in": call_in}
+        with Session(**given) as session:
+            session.define({"who": Account().who})
+            USER.set("bob")
+            assert wetware.run(ASK_USER, **given).value == ["bob"] * 6
+            assert session.run(f"{ASK_USER} + [who()]").value == ["bob"] * 7
+
+    contextvars.copy_context().run(serve)
+
+
+@pytest.mark.slow
 async def test_async_tool_runs_on_the_loop_of_an_async_session():
     async with Node() as node, AsyncSession(node) as session:
         await session.define(FUNCTIONS)
@@ -94,9 +170,9 @@ def test_function_shares_the_callers_transaction_and_may_start_a_run(caplog):
         database.execute("create table t (n)")
         database.execute("insert into t values (7)")
         given = {"read": lambda: database.execute("select n from t").fetchone()[0]}
-        given["nested"] = lambda: wetware.run("await read()", capabilities=given, call_in="caller").value
-        assert wetware.run("await read() * await nested()", capabilities=given, call_in="caller").value == 49
-        assert 'call_in="caller"' in wetware.run("await read()", capabilities=given).stderr
+        given["nested"] = lambda: wetware.run("await read()", capabilities=given).value
+        assert wetware.run("await read() * await nested()", capabilities=given).value == 49
+        assert 'call_in="caller"' in wetware.run("await read()", capabilities=given, call_in="node").stderr
         assert 'call_in="caller"' in caplog.text
 
 
@@ -150,12 +226,13 @@ async def test_order_limits_and_idempotency_keys_hold_in_each_place(call_in, res
     assert seen == [*"0123", "last"]
 
 
-async def test_call_between_steps_gets_nothing_of_a_request():
+@pytest.mark.parametrize("call_in", PLACES)
+async def test_call_between_steps_gets_nothing_of_a_request(call_in):
     USER.set("ada")
     WAITER.set(BlockedThread(asyncio.get_running_loop(), (submitted := []).append))
-    client = client_of(place := CallPlace("caller"), lambda: [where(), USER.get()])
+    client = client_of(place := CallPlace(call_in), lambda: [where(), USER.get()])
     await place.step(asyncio.sleep(0))
-    assert await call(client) == ["thread", "nobody"]
+    assert await call(client) == ["caller" if call_in == "node" else "thread", "nobody"]
     assert not submitted
 
 
@@ -366,13 +443,14 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
         assert "use a second session" in caplog.text
 
 
-@ISOLATED_TOO
-def test_function_that_blocks_the_node_by_default_gets_one_warning(monkeypatch, caplog):
+async def test_function_that_blocks_the_node_outside_a_run_gets_one_warning(monkeypatch, caplog):
     monkeypatch.setattr(object_server, "SLOW_CALL_SECONDS", -1)
     object_server._warn_of_blocking.cache_clear()
-    for call_in, count in ("node", 0), (None, 1), (None, 1):
-        assert wetware.run("await where()", capabilities={"where": where}, call_in=call_in).ok
-        assert caplog.text.count("where has blocked") == caplog.text.count('call_in="caller"') == count
+    await call(client_of(CallPlace("node"), where))
+    assert not caplog.records
+    for _ in range(2):
+        await wetware.Proxy(exported(where))()
+    assert caplog.text.count("where has blocked") == caplog.text.count('call_in="thread"') == 1
 
 
 def test_snippet_can_catch_a_decoding_error_of_a_function():

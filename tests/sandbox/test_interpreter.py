@@ -13,6 +13,7 @@ from session_parts import steps_of
 from wetware import Limits
 from wetware.errors import ClosedError, LocalError
 from wetware.process.reasons import Exited
+from wetware.sandbox import agent_limits
 from wetware.sandbox import step_runner as module
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
@@ -185,11 +186,21 @@ async def test_interpreter_survives_a_memory_error(node):
 
 
 @ISOLATED_TOO
-async def test_system_exit_ends_the_interpreter(node):
+async def test_system_exit_ends_only_the_snippet_but_os_exit_the_interpreter(node):
     async with node.interpreter() as python:
-        assert (await python.run("print('bye')\nraise SystemExit(3)")).exit_code == 3
+        assert (await python.run("x = 1\nraise SystemExit(3)")).exit_code == 3
+        assert (await python.run("exit()")).ok
+        assert (await python.run("import os; os._exit(x + 2)")).exit_code == 3
         with pytest.raises(ClosedError, match="exited with code 3"):
             await python.run("1")
+
+
+async def test_interpreter_has_the_limits_of_a_sandbox(node):
+    async with node.interpreter() as python:
+        meter = steps_of(python).meter
+        limits = meter.local.fiber.limits
+        assert (limits.memory, limits.files, limits.descriptors) == (2 << 30, 1 << 30, 256)
+        assert meter.seconds == agent_limits.AGENT_STEP_SECONDS
 
 
 async def test_idle_timeout_ends_the_interpreter(node):

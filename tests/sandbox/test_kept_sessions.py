@@ -58,7 +58,7 @@ async def test_session_cannot_be_opened_twice(node):
                 pass
     async with node.interpreter(keep="ada") as python:
         await python.run("x = 1")
-        assert (await python.run("raise SystemExit(2)")).exit_code == 2
+        assert (await python.run("import os; os._exit(2)")).exit_code == 2
         with pytest.raises(ClosedError, match="exited with code 2"):
             await python.run("x")
 

@@ -94,8 +94,8 @@ display(Drawing(), Picture())"""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("end", ["import sys\nsys.exit()", "import os\nos._exit(0)"])
-async def test_tool_result_says_when_the_python_session_has_ended(node, end):
+async def test_tool_result_says_when_the_python_session_has_ended(node):
+    end = "import os\nos._exit(0)"
     async with Client(mcp_server.server(node)) as client:
         await called(client, "x = 1", session="a")
         assert "ended with this call" in (await called(client, end, session="a"))["session"]

@@ -31,8 +31,6 @@ async def test_values_with_the_names_of_old_switches_are_only_values(node):
     assert (await node.run(Snippet(SEEN, inline_figures=True), values=SWITCHES)).value == [1000, 1, 2, 3]
     async with node.interpreter(values=SWITCHES) as python:
         assert (await python.run(SEEN)).value == [0, 1, 2, 3]
-        await python.run("exit(3)", values=SWITCHES)
-        assert not python.alive
 
 
 async def test_script_that_looks_like_a_file_name_runs_as_source(node):

@@ -1,27 +1,31 @@
-"""A host's plain generator lives and ends in one thread, and its open streams can be bounded."""
+"""A host's plain generator keeps a thread of its own or ends within its call, and streams are bounded."""
 
 import argparse
 import asyncio
 import gc
+import itertools
 import signal
 import sqlite3
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack, closing
+from dataclasses import dataclass
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from waiting import until
 
 import wetware
-from wetware import AsyncSandbox, LocalError, Proxy, Sandbox, exported, leash
+from wetware import AsyncSandbox, Large, LocalError, Proxy, Sandbox, exported, leash
 from wetware.agents.session import Session
+from wetware.blocking import background_node, run_in_background
 from wetware.sandbox import place_streams
 from wetware.spawn.calls import call_threads, open_streams
 from wetware.spawn.calls.callers import ThreadCaller
 
 pytestmark = PYTHON_GUESTS
+TURN = "import asyncio\nawait asyncio.sleep(0.01)"  # a guest sends releases while its event loop runs
 KEEP = "kept = await db.rows()\nawait anext(kept)"
 
 
@@ -197,20 +201,28 @@ async def test_one_stream_more_than_the_limit_raises_also_through_returned_objec
         exported(Shop, max_open_streams=0)
 
 
-async def test_host_is_warned_once_of_many_open_streams(caplog):
-    shop = Proxy(exported(Shop()))
-    streams = [await (await shop.branch()).rows() for _ in range(63)]
-    assert not caplog.records
-    streams += [await shop.rows() for _ in range(3)]
-    (warning,) = caplog.messages
-    assert "64 streams of the host function Shop.rows" in warning
-    assert "max_open_streams" in warning
+@pytest.mark.guarantee("streams")
+@pytest.mark.slow
+@pytest.mark.parametrize("call_in", ["caller", "thread"])
+def test_sandbox_has_64_streams_unless_their_object_has_its_own_limit(call_in, monkeypatch):
+    def queue():
+        started.append(1)
+        yield 0
+
+    monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 0)
+    started, given = [], {"shop": Shop(), "queue": queue, "wide": exported(Shop(), max_open_streams=70)}
+    with Sandbox(capabilities=given, call_in=call_in) as box:
+        assert box.run("kept = [await f() for f in [shop.rows, shop.async_rows] * 32]; None").ok
+        for source in "await queue()", "await shop.async_rows()", "await (await shop.branch()).rows()":
+            assert "64 streams are open" in box.run(source).error.message
+        assert not started
+        assert box.run("len([await wide.rows() for _ in range(70)])").value == 70
+        assert box.run("await kept[0].aclose()\n[each async for each in await queue()]").value == [0]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "auto"])
-def test_abandoned_and_cut_off_streams_end_with_their_step(db, isolation, caplog, monkeypatch):
-    monkeypatch.setattr(place_streams, "RELEASE_SECONDS", 600)
+def test_abandoned_and_cut_off_streams_end_with_their_step(db, isolation, monkeypatch):
     monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 600)
     with Sandbox(capabilities={"db": exported(db, max_open_streams=1)}, isolation=isolation) as box:
         assert box.run("for _ in range(50):\n async for _ in await db.rows(): break").ok
@@ -218,39 +230,166 @@ def test_abandoned_and_cut_off_streams_end_with_their_step(db, isolation, caplog
         assert not box.run("import os\nasync for _ in await db.rows(): os.abort()").ok
         db.pay()
         assert db._committed() == 2
-    assert "unfinished" not in caplog.text
 
 
 @pytest.mark.guarantee("streams")
 @pytest.mark.slow
+@pytest.mark.parametrize("call_in", [None, "node"])
 @pytest.mark.parametrize("share", [exported, leash])
-def test_kept_stream_outlives_its_step_with_a_warning_and_ends_with_the_sandbox(db, share, caplog):
-    with Sandbox(capabilities={"db": share(db)}) as box:
-        box.run(KEEP)
-        assert box.run("await anext(kept)").value == 1
-    db.pay()
-    assert db._committed() == 1
-    (warning,) = caplog.messages
-    assert "Database._read unfinished" in warning
-    assert 'call_in="thread"' in warning
+def test_generator_in_a_shared_thread_ends_within_its_call(db, share, call_in, caplog):
+    with Sandbox(capabilities={"db": share(db)}, call_in=call_in) as box:
+        assert box.run(f"{KEEP}\nawait db.pay()").ok
+        db.pay()
+        assert (db.open, db._committed()) == (0, 2)
+        assert box.run("[each async for each in kept]").value == [1, 2, 3, 4]
+    assert not caplog.records
 
 
 @pytest.mark.slow
-def test_stream_that_is_released_between_steps_is_closed_at_its_threads_next_step(db):
-    with Sandbox(capabilities={"db": db}) as box, ThreadPoolExecutor(1) as other:
-        box.run(KEEP)
-        box.pause()
-        assert other.submit(box.run, "1").result().ok
-        assert db.open == 1
-        assert box.run("await db.pay()").ok
-        assert (db.open, db._committed()) == (0, 1)
+def test_generator_of_an_async_function_or_for_a_callback_ends_within_its_first_read(db):
+    async def later():
+        return db._read(set())
+
+    async def send(callback: Callable[..., Awaitable[object]]):
+        await callback(db._read(set()))
+
+    with Sandbox(capabilities={"later": later, "send": send}) as box:
+        assert box.run("kept = [await later()]\nawait send(kept.append)").ok
+        assert box.run("[await anext(each) for each in kept]").value == [0, 0]
+        assert not db.open
+        assert box.run("[[n async for n in each] for each in kept]").value == [[1, 2, 3, 4]] * 2
+
+
+@dataclass
+class Row:
+    number: int
+
+
+@dataclass
+class SecretRow(Row):
+    password: str = "s3cret"
+
+
+@pytest.mark.slow
+def test_items_that_are_read_ahead_arrive_as_they_were_yielded():
+    def reused() -> Iterator[Row]:
+        row = SecretRow(0)
+        for row.number in range(3):
+            yield row
+
+    def mixed():
+        yield from (exported(Shop()), bytes(5 << 20), Large(bytes(40 << 20)))
+
+    source = """shop, raw, large = [each async for each in await mixed()]
+[each async for each in await shop.rows()], len(raw), len(await large.read())"""
+    with Sandbox(capabilities={"reused": reused, "mixed": mixed}) as box:
+        rows = box.run("import wetware\n[wetware.plain(row) async for row in await reused()]")
+        assert rows.value == [{"number": number} for number in range(3)]
+        assert box.run(source).value == ([0, 1], 5 << 20, 40 << 20)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("problem", ["raises", "is unsendable"])
+def test_failure_follows_the_earlier_items_and_closes_inner_generators(db, problem):
+    def rows():
+        inner = db.rows()
+        yield next(inner)
+        if problem == "raises":
+            raise ValueError("sold out")
+        yield object()
+
+    with Sandbox(capabilities={"rows": rows}) as box:
+        assert box.run("kept = await rows()\nawait anext(kept)").value == 0
+        assert not db.open
+        error = box.run("await anext(kept)").error
+        assert error.name == ("ValueError" if problem == "raises" else "RuntimeError")
+
+
+@pytest.mark.slow
+def test_started_generator_that_cannot_be_sent_is_closed_in_its_thread(db):
+    def wrapped():
+        return itertools.chain([next(rows := db.rows())], rows)
+
+    def started():
+        next(rows := db.rows())
+        return rows
+
+    assert "yield from" in wetware.run("await wrapped()", capabilities={"wrapped": wrapped}).stderr
+    with Session() as session:
+        session.define({"started": started})
+        assert "cannot be returned" in session.run("started()").stderr
+        assert not db.open
+
+
+@pytest.mark.guarantee("streams")
+@pytest.mark.slow
+@pytest.mark.parametrize(("limit", "value"), [("READ_AHEAD_BYTES", 1 << 20), ("READ_AHEAD_SECONDS", 0)])
+def test_endless_generator_is_closed_at_a_limit_and_works_in_a_thread(db, limit, value, monkeypatch):
+    def endless():
+        for _ in db.rows():
+            yield from itertools.repeat("x" * 1000)
+
+    monkeypatch.setattr(place_streams, limit, value)
+    source = "len(await anext(await endless()))"
+    error = wetware.run(source, capabilities={"endless": endless}).error
+    assert (error.name, db.open) == ("PermissionError", 0)
+    assert 'call_in="thread"' in error.message
+    assert wetware.run(source, capabilities={"endless": endless}, call_in="thread").value == 1000
+    asyncio.run(until(lambda: not db.open))
+
+
+@pytest.mark.slow
+def test_timeout_of_a_step_stops_the_reading(monkeypatch):
+    def ticks():
+        while not threading.Event().wait(0.01):
+            yield 0
+
+    monkeypatch.setattr(place_streams, "READ_AHEAD_SECONDS", 3600)
+    with Sandbox(capabilities={"ticks": ticks}) as box:
+        assert not box.run("await ticks()", timeout=0.5).ok
+        assert box.run("1").ok
+
+
+@pytest.mark.guarantee("streams")
+@pytest.mark.slow
+def test_items_are_bounded_together_and_charged_until_their_streams_end(monkeypatch):
+    def blocks():
+        yield from (bytes(1 << 20) for _ in range(12))
+
+    async def charged():
+        node = await background_node()
+        return sum(node.find(each.pid).buffers.charged for each in node.ps()) >> 20
+
+    monkeypatch.setattr(place_streams, "READ_AHEAD_SECONDS", 3600)
+    with Sandbox(capabilities={"blocks": blocks}) as box:
+        assert box.run("kept = [await blocks(), await blocks()]; None").ok
+        assert run_in_background(charged) >= 23
+        assert "32 MiB" in box.run("await blocks()").error.message
+        assert box.run("await kept[0].aclose()\nkept[0] = await blocks()").ok
+        assert box.run("del kept").ok
+        asyncio.run(until(lambda: box.run(TURN).ok and not run_in_background(charged)))
+
+
+@pytest.mark.slow
+async def test_async_generator_is_closed_on_its_callers_loop_also_between_steps():
+    async def rows():
+        try:
+            yield 0
+        finally:
+            loops.append(asyncio.get_running_loop())
+
+    loops = []
+    async with AsyncSandbox(capabilities={"rows": rows}) as box:
+        assert (await box.run("kept = await rows()\nawait anext(kept)")).ok
+    await until(lambda: loops)
+    assert loops == [asyncio.get_running_loop()]
 
 
 @pytest.mark.slow
 def test_single_run_and_agents_session_close_their_streams(db):
-    assert wetware.run(KEEP, capabilities={"db": db}, call_in="caller").ok
+    assert wetware.run(KEEP, capabilities={"db": db}).ok
     assert not db.open
-    with Session(capabilities={"db": db}, call_in="caller") as session:
+    with Session(capabilities={"db": db}) as session:
         session.run(KEEP)
     assert not db.open
 
@@ -271,8 +410,7 @@ async def test_generator_keeps_its_own_thread_across_steps_and_other_calls_get_a
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "auto"])
 @pytest.mark.parametrize("share", [exported, leash])
-def test_call_after_a_break_runs_outside_the_abandoned_transaction(db, isolation, share, caplog, monkeypatch):
-    monkeypatch.setattr(place_streams, "RELEASE_SECONDS", 600)
+def test_call_after_a_break_runs_outside_the_abandoned_transaction(db, isolation, share, caplog):
     source = """import asyncio
 for turns in range(20):
     async for _ in await db.rows(): break
@@ -285,11 +423,11 @@ for turns in range(20):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("ending", "warnings"), [("pass", 0), ("break", 1), ("os.abort()", 1)])
-def test_host_is_warned_if_a_generator_ends_early_around_other_calls(db, ending, warnings, caplog):
+@pytest.mark.parametrize("ending", ["break", "1 / 0", "os.abort()"])
+def test_call_inside_a_loop_is_committed_however_the_loop_ends(db, ending):
     with Sandbox(capabilities={"db": db}) as box:
         box.run(f"import os\nasync for _ in await db.rows():\n await db.pay()\n {ending}")
-    assert caplog.text.count("Database._read has ended early") == warnings
+    assert db._committed() == 1
 
 
 @pytest.mark.slow

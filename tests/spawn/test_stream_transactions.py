@@ -1,59 +1,121 @@
-"""With real frameworks, a generator's transaction takes no write with it that was acknowledged outside it."""
+"""With real frameworks and databases, no way of leaving a stream loses an acknowledged write."""
 
+import asyncio
+import json
 import subprocess
 import sys
+from contextlib import nullcontext
 from importlib.util import find_spec
 
 import pytest
+import real_servers
+from authority import Authority
 from guests_fixtures import PYTHON_GUESTS
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.guarantee("streams")]
 
+HEAD = """
+import sys
+way, port = sys.argv[1], int(sys.argv[2])
+"""
 FRAMEWORKS = {
     "django": """
 from django.conf import settings
-settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}})
+sqlite = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db", "OPTIONS": {"timeout": 120}}
+server = {"ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1", "PORT": port}
+server |= {"NAME": "app", "USER": "app", "PASSWORD": "pw"}
+settings.configure(DATABASES={"default": server if port else sqlite})
 from django.db import connection
 from django.db.transaction import atomic
-def execute(statement): connection.cursor().execute(statement)
+def execute(statement):
+    with connection.cursor() as cursor:
+        cursor.execute(statement)
+        return cursor.description and cursor.fetchall()
 """,
     "sqlalchemy": """
 from contextlib import nullcontext
-from sqlalchemy import create_engine, orm, text
-sessions = orm.scoped_session(orm.sessionmaker(create_engine("sqlite:///shop.db")))
+from sqlalchemy import NullPool, create_engine, orm, text
+address = f"postgresql+psycopg://app:pw@127.0.0.1:{port}/app" if port else "sqlite:///shop.db?timeout=120"
+sessions = orm.scoped_session(orm.sessionmaker(create_engine(address, poolclass=NullPool)))
 def atomic(): return nullcontext() if sessions().in_transaction() else sessions.begin()
-def execute(statement): sessions.execute(text(statement))
+def execute(statement):
+    result = sessions.execute(text(statement))
+    return result.returns_rows and result.all()
 """,
 }
 APPLICATION = """
-import sqlite3, sys
-from wetware import Sandbox
+import contextvars, json, threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+import wetware
+from wetware.agents.session import Session
+
+user, acknowledged, both = contextvars.ContextVar("user"), [], threading.Barrier(2)
 
 class Shop:
     def rows(self):
         with atomic():
-            execute("insert into payments values ('in the generator')")
+            execute("select count(*) from products")
             yield from range(3)
 
-    def pay(self):
+    def pay(self, payer: str):
         with atomic():
-            execute("insert into payments values ('paid')")
+            execute(f"insert into payments values ('{user.get()}', '{payer}')")
+        acknowledged.append(payer)
 
-database = sqlite3.connect("shop.db", isolation_level=None)
-database.execute("create table payments (name)")
-with Sandbox(capabilities={"shop": Shop()}, call_in=sys.argv[1]) as box:
-    for ending in "pass", "break", "os.abort()":
-        box.run(f"import os\\nasync for _ in await shop.rows(): {ending}\\nawait shop.pay()")
-        assert box.run("await shop.pay()").ok
-print(dict(database.execute("select name, count(*) from payments group by name")))
+shop = wetware.exported(Shop())
+READ = "async for _ in await shop.rows():\\n    await shop.pay(me)\\n    "
+ENDINGS = {
+    READ + "pass": True,
+    READ + "break": True,
+    READ + "1 / 0": False,
+    READ + "import os; os.abort()": False,
+    READ + "import time; time.sleep(600)": False,
+    "kept = await shop.rows(); await anext(kept); await shop.pay(me)": True,
+}
+
+def serve(name):
+    user.set(name)
+    options = {"capabilities": {"shop": shop}, "call_in": "thread" if way == "thread" else None}
+    with ExitStack() as stack:
+        if way == "run":
+            run = lambda source, **given: wetware.run(source, **options, **given)
+        else:
+            run = stack.enter_context((Session if way == "session" else wetware.Sandbox)(**options)).run
+        for source, is_ok in ENDINGS.items():
+            both.wait(120)
+            result = run(source, values={"me": name}, timeout=1 if "sleep" in source else 120)
+            assert result.ok == is_ok, result.stderr
+            Shop().pay(name)
+    Shop().pay(name)
+
+if not port:
+    import sqlite3
+    sqlite3.connect("shop.db").execute("pragma journal_mode=wal")
+with atomic():
+    execute("create table products (name text)")
+    execute("create table payments (context text, payer text)")
+with ThreadPoolExecutor(2) as requests:
+    list(requests.map(serve, ["ada", "bob"]))
+with atomic():
+    committed = sorted(map(list, execute("select * from payments")))
+print(json.dumps([committed, [[name, name] for name in sorted(acknowledged)]]))
 """
 
 
-@pytest.mark.parametrize("call_in", ["caller", "thread"])
+@pytest.mark.parametrize("way", ["sandbox", "thread", "run", "session"])
+@pytest.mark.parametrize("database", ["sqlite", "postgresql"])
 @pytest.mark.parametrize("framework", FRAMEWORKS)
-def test_payments_after_a_read_abandoned_or_cut_off_stream_are_committed(framework, call_in, tmp_path):
-    if find_spec(framework) is None:
+async def test_two_users_lose_no_acknowledged_write(framework, database, way, tmp_path):
+    if not (find_spec(framework) and (database == "sqlite" or find_spec("psycopg"))):
         pytest.skip("needs the extra dev-agents")
-    command = [sys.executable, "-c", FRAMEWORKS[framework] + APPLICATION, call_in]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert done.stdout == "{'in the generator': 1, 'paid': 5}\n", done.stderr
+    server = nullcontext({"pg": 0})
+    if database == "postgresql":
+        server = real_servers.postgresql(Authority(tmp_path).issue("db.test"))
+    async with server as ports:
+        command = [sys.executable, "-c", HEAD + FRAMEWORKS[framework] + APPLICATION, way, str(ports["pg"])]
+        done = await asyncio.to_thread(subprocess.run, command, cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    committed, acknowledged = json.loads(done.stdout)
+    assert committed == acknowledged
+    assert len(committed) >= 2 * 14  # a snippet's timeout may precede its payment

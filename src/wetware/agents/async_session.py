@@ -100,7 +100,7 @@ class AsyncSession:
         capabilities = {**(options.capabilities or {}), **self._tools.capabilities}
         options = changed(options, step_limits=step_limits_of(options), capabilities=capabilities)
         self._python = node.interpreter_with(options, idle, None, keep, None)
-        self._python.modes = {"inline_figures": True}
+        self._python.modes |= {"inline_figures": True}
         self._python.supervise()
         self._setup: dict[str, dict[str, object]] = {}
         self._setup_restarts = 0  # how often the interpreter had restarted when the setup last ran

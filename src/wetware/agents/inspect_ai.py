@@ -92,7 +92,6 @@ class WetwareSandboxEnvironment(SandboxEnvironment):
             limits=cast("LimitSpec", config.limits),  # the node checks the names
             step_limits={"deadline": config.timeout, "output": SandboxEnvironmentLimits.MAX_EXEC_OUTPUT_SIZE},
         )
-        python.supervise(restarts=False)
         made = cls(python, loop)
         await made._call(python.__aenter__())
         return {"default": made}

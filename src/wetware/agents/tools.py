@@ -100,7 +100,10 @@ class Tools:
     def __init__(
         self, *, reported_errors: Iterable[type[Exception]] = (), call_in: CallIn | None = None
     ) -> None:
-        self._place = CallPlace(call_in or "thread", is_parallel=call_in in (None, "thread"))
+        # Many tools call `asyncio.run`, which fails in a thread that runs an event loop.
+        self._place = CallPlace(
+            call_in or "caller", is_parallel=call_in == "thread", avoids_loops=not call_in
+        )
         self._server = _ToolServer(self._place, tuple(reported_errors))
 
     @property

@@ -106,13 +106,7 @@ class SessionBackend:
         name, given = options.name, changed(options.without(("name",)), step_limits=step_limits_of(options))
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
         python = node.interpreter_with(given, idle, None, name, options.expires)
-        directory = (options.env or {}).get("PWD", "")
-        python.modes = {
-            "inline_figures": True,
-            "directory": directory,
-            "survive_exit": True,
-            "exit_code": True,
-        }
+        python.modes |= {"inline_figures": True, "directory": (options.env or {}).get("PWD", "")}
         backend = cls(find_node, node, python)
         await python.__aenter__()
         return backend

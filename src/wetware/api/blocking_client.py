@@ -177,8 +177,7 @@ class BlockingClient(Blocking[ClusterClient]):
         return get
 
     def run(self, source: str | Path | Program | bytes, **spec: Unpack[PoolRunSpec]) -> Result:
-        """Run Python source or a program on the least loaded node; see `Pool.run`. `call_in` is "caller"."""
-        spec.setdefault("call_in", "caller")
+        """Run Python source or a program on the least loaded node; see `Pool.run`."""
         return self._pool.run(source, **spec)
 
     def actor(

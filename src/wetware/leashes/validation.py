@@ -1,14 +1,13 @@
 """Validates the rules of `leash()`, of leash files and of policies.
 
-A rule without a meaning is an error. One that is probably a slip gets its evident reading, and a warning.
+A rule without a meaning is an error. So is one that is probably a slip, because it may restrict too little.
 """
 
 from __future__ import annotations
 
 import inspect
-import logging
 from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import lru_cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.values.declared_fields import hints_of, mentions
@@ -25,9 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = ["parse_rules", "returned_method_names"]
 
-log: Final = logging.getLogger("wetware.leashes")
-
-_BOOLEANS: Final = {"true": True, "false": False}
+_BOOLEAN_WORDS: Final = frozenset({"true", "false", "yes", "no", "on", "off"})
 
 
 def parse_rules(
@@ -46,26 +43,23 @@ def parse_rules(
         from_file: Whether the values are TOML, in which no other type stands in for a list or a boolean.
     """
     only, max_calls, dry_run = table.get("only"), table.get("max_calls"), table.get("dry_run", False)
-    if from_file and not isinstance(dry_run, bool):
+    if isinstance(dry_run, str) or (from_file and not isinstance(dry_run, bool)):
         raise LocalError(f"`dry_run` must be true or false, without quotes, not {dry_run!r}")
-    if (dry_run := _unquote("dry_run", dry_run)) and isinstance(dry_run, str):
-        _warn(f"dry_run={dry_run!r} is read as true: write a boolean")
     if (only and isinstance(only, str)) or (from_file and isinstance(only, str | Mapping)):
         raise LocalError(f"`only` must be a list of names, not {only!r}")
     allowed = None if only is None else _names(only, "`only` must be a list of names")
     if isinstance(max_calls, Mapping) and not max_calls:
-        _warn("an empty `max_calls` is read as if it were not set: remove it, or write 0 to allow no calls")
-        max_calls = None
+        raise LocalError("an empty `max_calls` limits nothing: remove it, or write 0 to allow no calls")
     limited = _names(
         max_calls if isinstance(max_calls, Mapping) else (), "`max_calls` must have names as keys"
     )
-    default, approvers = _parse_ask(_unquote("ask", table.get("ask")))
+    default, approvers = _parse_ask(table.get("ask"))
     limits = cast("int | Mapping[str, int] | None", max_calls)  # `Rules` checks the numbers
     same = {} if kind is None else interface_of(kind).same
     rules = Rules(allowed, limits, default, approvers, same, dry_run=bool(dry_run))
     if kind is not None:
         _check_names({*(allowed or ()), *limited, *approvers}, kind, exported)
-        _warn_about_names(allowed or (), limited, approvers.keys(), kind)
+        _check_overlaps(allowed or (), limited, approvers.keys(), kind)
     return rules
 
 
@@ -96,13 +90,6 @@ def _names(value: object, requirement: str) -> frozenset[str]:
     return frozenset(names)
 
 
-def _unquote(key: str, value: object) -> object:
-    if isinstance(value, str) and value.lower() in _BOOLEANS:
-        _warn(f"{key}={value!r} is read as the boolean: remove the quotes")
-        return _BOOLEANS[value.lower()]
-    return value
-
-
 def _parse_ask(ask: object) -> tuple[NeedsApproval | None, dict[str, NeedsApproval]]:
     """Return the approver for all methods, and those for individual methods."""
     if ask is None or ask is False:
@@ -111,18 +98,18 @@ def _parse_ask(ask: object) -> tuple[NeedsApproval | None, dict[str, NeedsApprov
         return _parse_approver(ask), {}
     names = _names(ask, "`ask` must be an approver or a list of names")
     if not names:
-        _warn("an empty `ask` requires no approval: name the methods, or write true for all")
-    given = {name: _unquote("ask", ask[name]) if isinstance(ask, Mapping) else True for name in names}
+        raise LocalError(
+            "an empty `ask` requires no approval: remove it, name methods, or write true for all"
+        )
+    given = {name: ask[name] if isinstance(ask, Mapping) else True for name in names}
     return None, {name: _parse_approver(who) for name, who in given.items() if who is not False}
 
 
 def _parse_approver(who: object) -> NeedsApproval:
     if who is True:
         return NeedsApproval("")
-    if isinstance(who, str) and who.lower() in {"yes", "no", "on", "off"}:
-        _warn(
-            f"ask={who!r} is read as the name of the approver's account: for a boolean, write true or false"
-        )
+    if isinstance(who, str) and who.lower() in _BOOLEAN_WORDS:
+        raise LocalError(f"ask={who!r} would name an account: write true or false, without quotes")
     if (isinstance(who, str) and who) or callable(who):
         return NeedsApproval(who)
     raise LocalError(f"invalid approver {who!r}: use an account name, true for yourself, or a function")
@@ -144,21 +131,20 @@ def _check_names(named: set[str], kind: type[Client], exported: Collection[str] 
         )
 
 
-def _warn_about_names(
+def _check_overlaps(
     allowed: Collection[str], limited: Collection[str], asked: Collection[str], kind: type[Client]
 ) -> None:
     if issubclass(kind, Requester):
         for upper, name in LOWER_CASE_HTTP_METHODS.items():
             if name in allowed and upper not in allowed and "request" not in allowed:
-                _warn(f"{name!r} in `only` allows just `{name}()`: write {upper!r} for every {upper} request")
+                raise LocalError(
+                    f"{name!r} in `only` allows just `{name}()`: write {upper!r} for every {upper} request"
+                )
             if name in limited or name in asked:
-                _warn(f"the rule for {name!r} applies to every {upper} request: write {upper!r}")
+                raise LocalError(f"the rule for {name!r} applies to every {upper} request: write {upper!r}")
     for same in interface_of(kind).same.values():
         if len(named := same.intersection(limited)) > 1:
             listed = ", ".join(sorted(named))
-            _warn(f"{listed} have the same effect, so their limits add up: name only one of them")
-
-
-@lru_cache(maxsize=256)  # a node reads the rules of its policy again for each account
-def _warn(message: str) -> None:
-    log.warning("in the rules of a leash, %s", message)
+            raise LocalError(
+                f"{listed} have the same effect, so their limits would add up: name only one of them"
+            )

@@ -10,7 +10,7 @@ and `replies.py` encode the request and extract the reply, and `guest/snippets.p
 `old_guests.py` translates the fields into source and values, for interpreters without a version. Files and
 large bytes precede their request, raw (`uploads.py`). `typed_runs.py` keeps the types of values. With
 `call_in`, and for tools, `call_places.py` moves each call of a host function to a thread or an event loop of
-its step, and `place_streams.py` closes its generators there.
+its step, and `place_streams.py` reads or closes its generators.
 
 Results. `result.py` is the `Result`, whose costly fields are built on first use (`result_values.py`). If the
 node has the session's current files, a reply only names the written ones, and `result_files.py` takes their

@@ -393,7 +393,7 @@ class Options(Values):
         kinds=Kind.SNIPPETS,
         check=checks.one_of("'caller', 'thread' or 'node'", "caller", "thread", "node", None),
         doc='Where host functions and tools run: where the "caller" would have called them, in a "thread", '
-        'or on the event loop of the "node". The default is "node", and for tools "thread".',
+        'or on the event loop of the "node". The default is "caller".',
         forms={
             Kind.SANDBOX: Form(
                 'Where host functions run: where the "caller" waits, in a "thread", or on the event loop of '

@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 from contextvars import Context, copy_context
 from functools import partial
 from types import coroutine
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from wetware.base.in_guest import IS_GUEST
 from wetware.base.uninterrupted import shield
@@ -20,15 +20,26 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator
     from concurrent.futures import Executor
 
+    from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.calls.generators import GeneratorSource
+    from wetware.spawn.calls.open_streams import OpenStreams
 
     Outcome = tuple[object, BaseException | None]
     OnDone = Callable[[object, BaseException | None], None]
 
 
-__all__ = ["Caller", "ThreadCaller", "is_interruption", "run_and_report", "run_in_context"]
+__all__ = ["CallDetails", "Caller", "ThreadCaller", "is_interruption", "run_and_report", "run_in_context"]
 
 _T = TypeVar("_T")
+
+
+class CallDetails(NamedTuple):
+    """What a `Caller` needs to read a generator ahead. The fields are those of `ExportedObject.invoke`."""
+
+    function: Callable[..., object]
+    accepts_parts: bool
+    sender: Sender | None
+    stream_limits: tuple[OpenStreams, ...]
 
 
 class Caller(Protocol):
@@ -36,11 +47,20 @@ class Caller(Protocol):
 
     context: Context
 
-    async def call(self, function: Callable[[], object], source: GeneratorSource | None = None) -> object:
+    @property
+    def stream_limit(self) -> OpenStreams:
+        """The limit on the streams of objects that have none of their own."""
+
+    async def call(
+        self,
+        function: Callable[[], object],
+        source: GeneratorSource | None = None,
+        details: CallDetails | None = None,
+    ) -> object:
         """Call a function with the current context variables, and await its result if it is awaitable.
 
-        `source` is the generator that the function reads or closes, if any. If a generator that the function
-        returns belongs to a thread, the result is its `GeneratorSource`.
+        `source` is the generator that the function reads or closes, if any. A plain generator that the
+        function returns may arrive as a `GeneratorSource`. Without `details`, nothing will read it.
         """
 
     def view_of(self, held: Server) -> Client | Server:

@@ -1,6 +1,6 @@
 """Serves a generator to the holder of a `Stream`, which requests each item with one call.
 
-So the generator never runs ahead of its reader, and its items are results like any other.
+Its items are results like any other. Only `sandbox/place_streams.py` reads a generator ahead of its reader.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from types import AsyncGeneratorType, GeneratorType
 from typing import TYPE_CHECKING, Final, TypeGuard
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable, Generator, Iterable
     from concurrent.futures import Executor
     from types import CodeType
 
@@ -53,10 +53,13 @@ class GeneratorSource:
     Attributes:
         declared: What the type hint of the generator's function declares. It applies to a list of items.
         code: The code of that function.
-        is_held: Whether it has been exported, and not yet released.
+        is_held: Whether it has been exported.
+        is_inert: Whether it runs none of the user's code, and so can be read in any thread.
         must_close: Whether its last holder's release must still close the generator.
         thread: The thread that it keeps, if any (`call_threads.py`).
+        loop: The event loop on which a run or a session reads an async generator.
         slot: Held while a read or a close is in that thread, even a cancelled one (`ThreadCaller`).
+        uncharged_bytes: The size of a replay, until its caller is charged for it.
         on_released: Closes it after that release, if a call cannot (`sandbox/place_streams.py`).
         on_finished: Each is called once, on the event loop, after the generator has ended in any way.
     """
@@ -66,12 +69,16 @@ class GeneratorSource:
         self.declared = declared
         self.code: CodeType = getattr(generator, "gi_code", None) or self._async().ag_code
         self.is_held = False
+        self.is_inert = False
         self.must_close = True
         self.thread: Executor | None = None
+        self.loop: asyncio.AbstractEventLoop | None = None
         self.slot = asyncio.Semaphore(1)
         self.on_released: Callable[[GeneratorSource], None] | None = None
         self.on_finished: list[Callable[[GeneratorSource], object]] = []
         self._state = _State.OPEN
+        self._is_replay = False
+        self.uncharged_bytes = 0
 
     @property
     def is_finished(self) -> bool:
@@ -81,14 +88,21 @@ class GeneratorSource:
         return self._async().ag_frame is None
 
     @property
-    def is_exhausted(self) -> bool:
-        """Whether it was read to its end."""
-        return self._state is _State.ENDED
-
-    @property
     def is_plain(self) -> bool:
         """Whether the generator is not async."""
         return isinstance(self._generator, GeneratorType)
+
+    def replay(self, reads: Iterable[object], failure: Exception | None) -> None:
+        """Replace the finished generator by the converted results of its reads, and then its exception."""
+
+        def replaying() -> Generator[object]:
+            yield from reads
+            if failure is not None:
+                raise failure
+
+        self._generator = replaying()
+        self.declared = None
+        self.is_inert = self._is_replay = True
 
     def note_if_finished(self) -> None:
         """Call the functions in `on_finished`, if the generator has ended."""
@@ -104,7 +118,7 @@ class GeneratorSource:
 
     def __del__(self) -> None:
         if _pinned.pop(id(self), None) and (thread := self.thread) and not self.is_finished:
-            close = self._plain().close
+            close = self.plain().close
 
             def submit() -> None:  # not here: the collector may have interrupted another `submit`
                 with contextlib.suppress(RuntimeError):  # the program is exiting
@@ -122,7 +136,8 @@ class GeneratorSource:
             return {NEXT_ITEM: self._next, CLOSE: self.close}
         return {NEXT_ITEM: self._next_async, CLOSE: self._close_async}
 
-    def _plain(self) -> Generator[object, None, object]:
+    def plain(self) -> Generator[object, None, object]:
+        """Return the generator, which must not be async."""
         assert isinstance(self._generator, GeneratorType)
         return self._generator
 
@@ -130,10 +145,11 @@ class GeneratorSource:
         assert isinstance(self._generator, AsyncGeneratorType)
         return self._generator
 
-    def _next(self) -> list[object]:
+    def _next(self) -> object:
         self._begin_read()
-        for item in self._plain():
-            return self._end_read([item])
+        for item in self.plain():
+            items = self._end_read([item])
+            return item if self._is_replay else items
         return self._end_read([])
 
     async def _next_async(self) -> list[object]:
@@ -155,7 +171,7 @@ class GeneratorSource:
     def close(self) -> None:
         """Close a plain generator."""
         self._begin_close()
-        self._plain().close()
+        self.plain().close()
 
     async def _close_async(self) -> None:
         self._begin_close()

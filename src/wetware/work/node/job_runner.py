@@ -27,7 +27,7 @@ from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
 from wetware.sandbox.function_source import ITEM_VARIABLE
-from wetware.sandbox.run import run, run_observed
+from wetware.sandbox.run import run_observed
 from wetware.sandbox.source_text import mark_as_source
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -527,7 +527,11 @@ def _job_input(task: Job) -> Any:
 async def _run_empty_program(node: AccountSession, use: QueueConfig, options: Options) -> None:
     """Run an empty program with a queue's options, to check that its jobs could start."""
     options = await resolve_spec(node, options)
-    await (run(node, "None", options) if isinstance(use.source, str) else probe_capacity(node, options))
+    await (
+        run_observed(node, "None", options, None)
+        if isinstance(use.source, str)
+        else probe_capacity(node, options)
+    )
 
 
 async def _run(
