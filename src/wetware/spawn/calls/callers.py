@@ -36,7 +36,7 @@ _T = TypeVar("_T")
 class CallDetails(NamedTuple):
     """What a `Caller` needs to read a generator ahead. The fields are those of `ExportedObject.invoke`."""
 
-    function: Callable[..., object]
+    function: object
     accepts_parts: bool
     sender: Sender | None
     stream_limits: tuple[OpenStreams, ...]
