@@ -6,7 +6,7 @@
 # ruff: noqa: A002 - `id` is a released name
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, Never, cast
+from typing import TYPE_CHECKING, Literal, Never
 
 from wetware.sandbox.specs import InterpreterSpec
 
@@ -49,9 +49,6 @@ class _Default(str):
     __slots__ = ()
 
 
-_CALL_IN: Final = cast("CallIn | None", _Default("caller"))
-
-
 class SandboxConstructor:
     """The constructor of `Sandbox` and `AsyncSandbox`."""
 
@@ -79,7 +76,7 @@ class SandboxConstructor:
         isolation_label: str | None = None,
         executor: bool | Literal["cluster", "all"] = False,
         cap_store: bool | CapStore = False,
-        call_in: CallIn | None = _CALL_IN,
+        call_in: CallIn | None = None,
         limits: Limits | LimitSpec | None = None,
         step_limits: Limits | LimitSpec | None = None,
         pool_processes: int | None = None,
@@ -136,8 +133,8 @@ class SandboxConstructor:
                 descendants. With "cluster", it can also list the nodes and spawn its children on them. With
                 "all", it sees the same processes as the spawner.
             cap_store: The capability store to grant; True grants the spawner's own store.
-            call_in: Where host functions run: where the "caller" waits, in a "thread", or on the event loop
-                of the "node".
+            call_in: Where host functions and tools run: where the "caller" would have called them, in a
+                "thread", or on the event loop of the "node". The default is "caller".
             limits: The limits of each interpreter's whole life; by default 2 GiB of `memory`, 1 GiB of
                 `files` and 256 `descriptors`. Reaching `deadline` or `cpu` costs the variables, so prefer
                 `step_limits`.

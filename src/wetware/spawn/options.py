@@ -394,13 +394,6 @@ class Options(Values):
         check=checks.one_of("'caller', 'thread' or 'node'", "caller", "thread", "node", None),
         doc='Where host functions and tools run: where the "caller" would have called them, in a "thread", '
         'or on the event loop of the "node". The default is "caller".',
-        forms={
-            Kind.SANDBOX: Form(
-                'Where host functions run: where the "caller" waits, in a "thread", or on the event loop of '
-                'the "node".',
-                default="caller",
-            )
-        },
     )
     call_timeout: float | str | None = option(
         None,
