@@ -63,13 +63,6 @@ CLASSES: Final = {
 """The `TypedDict`s by module: the kinds that share each, its bases, and what takes it."""
 
 CONSTRUCTOR: Final = '''
-class _Default(str):
-    """A default that a signature shows, but that differs from the same text as an argument."""
-
-    __slots__ = ()
-
-{defaults}
-
 class SandboxConstructor:
     """The constructor of `Sandbox` and `AsyncSandbox`."""
 
@@ -130,14 +123,9 @@ def class_source(name: str, taken: dict[str, set[str]]) -> str:
 
 def constructor_source() -> str:
     """Return the class that has the parameters of a sandbox."""
-    rows, parameters, defaults = shared_rows(Kind.SANDBOX), [], ""
-    for name, row in rows.items():
-        default = repr(row.default)
-        if row.default != OPTIONS[name].default:
-            default = f"_{name.upper()}"
-            defaults += f"\n{default}: Final = cast({type_of(name, row)!r}, _Default({row.default!r}))"
-        parameters.append(f"{name}: {type_of(name, row)} = {default}")
-    return CONSTRUCTOR.format(defaults=defaults, parameters=", ".join(parameters), docs=documented(rows, 12))
+    rows = shared_rows(Kind.SANDBOX)
+    parameters = [f"{name}: {type_of(name, row)} = {row.default!r}" for name, row in rows.items()]
+    return CONSTRUCTOR.format(parameters=", ".join(parameters), docs=documented(rows, 12))
 
 
 def module_source(module: str, body: str) -> str:
@@ -153,7 +141,7 @@ def module_source(module: str, body: str) -> str:
         f'"""The keyword arguments of functions, for editors and type checkers.\n\n{NOTICE}\n"""\n\n'
         f"{'# ruff: noqa: A002 - `id` is a released name\n' * ('    id: ' in body)}"
         "from __future__ import annotations\n\n"
-        "from typing import TYPE_CHECKING, Final, Literal, Never, TypedDict, cast\n\n"
+        "from typing import TYPE_CHECKING, Literal, Never, TypedDict\n\n"
         f"{''.join(bases)}\nif TYPE_CHECKING:\n{''.join(f'    {each}\n' for each in sorted(types))}\n"
         + DOTTED.sub(r"\2", body)
     )

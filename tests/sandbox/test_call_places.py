@@ -63,9 +63,9 @@ async def call(client, *arguments, number=""):
 @pytest.mark.parametrize(
     ("kind", "call_in", "blocking", "awaited"),
     [
-        ("capability", None, "caller node node", "thread caller caller"),
+        ("capability", None, "caller node node", "node node node"),
         ("capability", "thread", "thread node node", "thread caller caller"),
-        ("tool", None, "thread node node", "thread caller caller"),  # this thread runs an event loop
+        ("tool", None, "thread thread thread", "thread caller caller"),  # this thread runs an event loop
         ("tool", "thread", "thread thread thread", "thread caller caller"),
         *(
             (kind, *row)
@@ -93,6 +93,66 @@ def test_tool_runs_in_the_calling_thread_and_may_run_a_loop_even_in_a_notebook()
         session.define({"nested": lambda: asyncio.run(where_async())})
         assert session.run("nested()").value == "caller"
         assert asyncio.run(cell()) == "thread"
+
+
+@pytest.mark.slow
+async def test_awaited_calls_default_to_the_nodes_loop_except_in_an_async_sandbox(node):
+    given = {"capabilities": {"here": lambda: threading.current_thread() is caller}}
+    caller = threading.current_thread()
+    assert (await node.run("await here()", **given)).value is True
+    async with node.interpreter(**given) as python, AsyncSession(node, **given) as session:
+        assert (await python.run("await here()")).value is True
+        assert (await session.run("await here()")).result.value is True
+    async with AsyncSandbox(capabilities=FUNCTIONS) as box:
+        assert (await box.run(ASK_ALL)).value == ["thread", "caller", "caller"]
+
+
+@pytest.mark.slow
+async def test_tools_of_an_awaited_session_run_in_parallel(node):
+    both = threading.Barrier(2)
+    source = """from concurrent.futures import ThreadPoolExecutor
+sorted(ThreadPoolExecutor(2).map(lambda _: meet(), range(2)))"""
+    async with AsyncSession(node) as session:
+        await session.define({"meet": lambda: both.wait(CAP)})
+        assert (await session.run(source)).result.value == [0, 1]
+
+
+class Meeting:
+    def __init__(self):
+        self._both = threading.Barrier(2)
+
+    def meet(self):
+        self._both.wait(CAP)
+        return USER.get()
+
+    def child(self):
+        return exported(Meeting())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("share", [exported, leash])
+async def test_objects_own_threads_apply_unless_the_run_has_its_own_call_in(node, share):
+    source = """import asyncio
+child = await room.child()
+await asyncio.gather(room.meet(), room.meet(), child.meet(), child.meet())"""
+    USER.set("ada")
+    given = {"capabilities": {"room": share(exported(Meeting(), call_in="thread"))}}
+    async with node.interpreter(**given) as python:
+        USER.set("bob")
+        assert (await python.run(source)).value == ["bob"] * 4
+        assert (await node.run(source, **given)).value == ["bob"] * 4
+    given = {"capabilities": {"room": share(exported(Meeting(), call_in="thread"))}}
+    assert wetware.run(source, **given).value == ["bob"] * 4
+    given = {"capabilities": {"name": share(exported(lambda: threading.get_ident(), call_in="thread"))}}  # noqa: PLW0108 - for its signature
+    assert wetware.run("await name()", call_in="caller", **given).value == threading.get_ident()
+    with wetware.Sandbox(**given) as box:
+        assert box.run("await name()").value == threading.get_ident()
+
+
+def test_function_that_needs_a_running_loop_gets_a_hint():
+    given = {"capabilities": {"now": lambda: asyncio.get_running_loop().time()}}
+    assert 'make the function async, or pass call_in="node"' in wetware.run("await now()", **given).stderr
+    assert wetware.run("await now()", call_in="node", **given).ok
 
 
 class Account:
@@ -226,7 +286,7 @@ async def test_order_limits_and_idempotency_keys_hold_in_each_place(call_in, res
     assert seen == [*"0123", "last"]
 
 
-@pytest.mark.parametrize("call_in", PLACES)
+@pytest.mark.parametrize("call_in", [None, *PLACES])
 async def test_call_between_steps_gets_nothing_of_a_request(call_in):
     USER.set("ada")
     WAITER.set(BlockedThread(asyncio.get_running_loop(), (submitted := []).append))
@@ -443,14 +503,13 @@ def test_interrupt_in_a_function_reaches_the_caller_and_the_session_continues(ca
         assert "use a second session" in caplog.text
 
 
-async def test_function_that_blocks_the_node_outside_a_run_gets_one_warning(monkeypatch, caplog):
+@ISOLATED_TOO
+async def test_function_that_blocks_the_node_by_default_gets_one_warning(node, monkeypatch, caplog):
     monkeypatch.setattr(object_server, "SLOW_CALL_SECONDS", -1)
     object_server._warn_of_blocking.cache_clear()
-    await call(client_of(CallPlace("node"), where))
-    assert not caplog.records
-    for _ in range(2):
-        await wetware.Proxy(exported(where))()
-    assert caplog.text.count("where has blocked") == caplog.text.count('call_in="thread"') == 1
+    for call_in, count in ("node", 0), (None, 1), (None, 1):
+        assert (await node.run("await where()", capabilities={"where": where}, call_in=call_in)).ok
+        assert caplog.text.count("where has blocked") == caplog.text.count('call_in="caller"') == count
 
 
 def test_snippet_can_catch_a_decoding_error_of_a_function():

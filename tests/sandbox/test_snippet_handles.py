@@ -109,9 +109,6 @@ await stop(process, back)
 (await process.monitor()).kind, await back.receive()
 """
 
-    async def get():
-        return [node.find(info.pid), lines.sender()]
-
     async def stop(process: Process, back: Channel[int]):
         await process.kill()
         await back.send(len((await process.monitor()).kind))
@@ -119,7 +116,7 @@ await stop(process, back)
     async with node.interpreter(capabilities={}) as idle:
         await idle.run("1")
         (info,) = node.ps()
-        granted = {"get": get, "stop": stop}
+        granted = {"get": lambda: [node.find(info.pid), lines.sender()], "stop": stop}
         result = await node.run(source, capabilities=granted)
     assert result.value == ("killed", 6), result.stderr
     assert await lines.receive() == "hello"
@@ -146,7 +143,7 @@ async def test_callback_raises_between_steps_and_after_a_pause(node, isolation):
 async def test_call_that_outlasts_its_step_raises(node):
     calls = []
 
-    async def start(callback: Callback):
+    def start(callback: Callback):
         calls.append(asyncio.ensure_future(callback()))
 
     source = """

@@ -11,7 +11,7 @@ from kept_cluster import kept_cluster
 from memory_cluster import Cluster, until
 from session_parts import steps_of
 
-from wetware import Limits, Node
+from wetware import AsyncSandbox, Limits, Node
 from wetware.errors import LocalError, WetwareError
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
@@ -123,6 +123,14 @@ async def test_kept_session_and_its_fork_exchange_lifetime_limits_for_step_limit
                 for each in (python, fork):
                     assert (await each.run(SPIN)).reason.allowed == 0.1
                     assert (await each.run("x")).value == 7
+
+
+@pytest.mark.slow
+async def test_sandbox_does_not_take_the_step_limits_of_its_save(tmp_path):
+    async with Node(blob_dir=tmp_path) as node:
+        for step_limits, is_ok in ({"output": 2000}, False), (None, True):
+            async with AsyncSandbox(cluster=node, name="ada", step_limits=step_limits) as box:
+                assert (await box.run("print('x' * 3000)")).ok == is_ok
 
 
 @pytest.mark.slow

@@ -340,7 +340,7 @@ async def test_caller_is_advised_only_where_it_helps():
 
     def take(value: Annotated[int, pydantic.AfterValidator(query)]): ...
 
-    assert re.search(r"was not called.*always run on the node", await reply_of(take, 1))
+    assert re.search(r"was not called.*do not run where `call_in` says", await reply_of(take, 1))
     for is_tool in (False, True):
         assert "call_in" not in await reply_of(query, 1, is_tool=is_tool)
         assert 'call_in="caller"' in await reply_of(query, 1, call_in="thread", is_tool=is_tool)

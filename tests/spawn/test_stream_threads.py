@@ -203,7 +203,7 @@ async def test_one_stream_more_than_the_limit_raises_also_through_returned_objec
 
 @pytest.mark.guarantee("streams")
 @pytest.mark.slow
-@pytest.mark.parametrize("call_in", ["caller", "thread"])
+@pytest.mark.parametrize("call_in", ["caller", "thread", "node"])
 def test_sandbox_has_64_streams_unless_their_object_has_its_own_limit(call_in, monkeypatch):
     def queue():
         started.append(1)
@@ -218,6 +218,79 @@ def test_sandbox_has_64_streams_unless_their_object_has_its_own_limit(call_in, m
         assert not started
         assert box.run("len([await wide.rows() for _ in range(70)])").value == 70
         assert box.run("await kept[0].aclose()\n[each async for each in await queue()]").value == [0]
+
+
+@pytest.mark.slow
+async def test_call_at_the_limit_waits_for_a_release_without_blocking_the_node(node, monkeypatch):
+    def queue():
+        while waiting:
+            yield waiting.pop()
+
+    source = """import asyncio
+kept = [await shop.rows() for _ in range(64)]
+reading = asyncio.ensure_future(queue())
+await asyncio.sleep(0.05)
+await kept[0].aclose()
+[each async for each in await reading]"""
+    monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 600)
+    given = {"capabilities": {"shop": Shop(), "queue": queue}}
+    waiting = [1, 2]
+    assert (await node.run(source, **given)).value == [2, 1]
+    waiting = [3]
+    assert wetware.run(source, **given).value == [3]
+
+
+@pytest.mark.slow
+def test_generators_for_callbacks_and_in_an_objects_threads_count_too(monkeypatch, caplog):
+    async def send(callback: Callable[..., Awaitable[object]]):
+        await callback(Shop().rows())
+
+    monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 0)
+    given = {"send": send, "shop": exported(Shop(), call_in="thread")}
+    for source in "await send(kept.append)", "kept.append(await shop.rows())":
+        result = wetware.run(f"kept = []\nwhile True: {source}; print(len(kept))", capabilities=given)
+        assert result.stdout.split()[-1] == "64"
+        assert result.error.name == "PermissionError"
+    assert "64 streams are open" in caplog.text  # the callback has raised it in the host's function
+
+
+@pytest.mark.slow
+def test_calls_that_fail_at_a_bound_leave_no_stream_counted(monkeypatch):
+    monkeypatch.setattr(place_streams, "READ_AHEAD_BYTES", 0)
+    with Sandbox(capabilities={"shop": exported(Shop(), max_open_streams=1)}) as box:
+        for _ in range(3):
+            assert "MiB of items" in box.run("await shop.rows()").error.message
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["Sandbox", "wetware.run", "Node.run"])
+async def test_snippet_sees_the_errors_of_a_generators_author_and_of_the_limits(node, way, monkeypatch):
+    def failing(count: int, secret: str = ""):
+        yield from range(count)
+        int(secret.replace("?", "s3cret") or 0)
+        raise ValueError("sold out")
+
+    async def run(source):
+        given = {"capabilities": {"failing": failing, "shop": Shop()}}
+        if way == "Sandbox":
+            with Sandbox(**given) as box:
+                return box.run(source)
+        return await node.run(source, **given) if way == "Node.run" else wetware.run(source, **given)
+
+    source = """for stream in [await failing(count, secret) for secret in ("", "?") for count in (0, 2)]:
+    try: [each async for each in stream]
+    except ValueError as error: print(error)
+kept = [await shop.rows() for _ in range(65)]"""
+    monkeypatch.setattr(open_streams, "RELEASE_SECONDS", 0)
+    result = await run(source)
+    hidden = "the host's function has failed; see the host's log for the cause"
+    assert result.stdout.splitlines() == ["sold out", "sold out", hidden, hidden]
+    assert result.error.name == "PermissionError"
+    assert "64 streams are open" in result.error.message
+    for limit in "READ_AHEAD_SECONDS", "READ_AHEAD_BYTES":
+        monkeypatch.setattr(place_streams, limit, -1)
+        error = (await run("await shop.rows()")).error
+        assert (error.name, 'call_in="thread"' in error.message) == ("PermissionError", True)
 
 
 @pytest.mark.slow
@@ -314,7 +387,10 @@ def test_started_generator_that_cannot_be_sent_is_closed_in_its_thread(db):
         next(rows := db.rows())
         return rows
 
-    assert "yield from" in wetware.run("await wrapped()", capabilities={"wrapped": wrapped}).stderr
+    result = wetware.run("await wrapped()", capabilities={"wrapped": wrapped})
+    db.pay()  # it would join the transaction, if that had been left to the node's thread
+    assert db._committed() == 1
+    assert "yield from" in result.stderr
     with Session() as session:
         session.define({"started": started})
         assert "cannot be returned" in session.run("started()").stderr
@@ -338,16 +414,27 @@ def test_endless_generator_is_closed_at_a_limit_and_works_in_a_thread(db, limit,
     asyncio.run(until(lambda: not db.open))
 
 
+@pytest.mark.guarantee("streams")
 @pytest.mark.slow
-def test_timeout_of_a_step_stops_the_reading(monkeypatch):
-    def ticks():
-        while not threading.Event().wait(0.01):
-            yield 0
+@pytest.mark.parametrize("ending", ["task.cancel()\nawait asyncio.sleep(0.01)", "import os; os.abort()"])
+def test_generator_is_read_to_its_end_after_its_call_or_its_step_has_ended(ending, monkeypatch):
+    def rows():
+        started.set()
+        for _ in range(20):
+            yield threading.Event().wait(0.01)  # meanwhile, the node learns of the ending
+        ended.append(True)
+
+    async def wait():
+        await asyncio.to_thread(started.wait, 120)
 
     monkeypatch.setattr(place_streams, "READ_AHEAD_SECONDS", 3600)
-    with Sandbox(capabilities={"ticks": ticks}) as box:
-        assert not box.run("await ticks()", timeout=0.5).ok
-        assert box.run("1").ok
+    started, ended = threading.Event(), []
+    source = (
+        f"import asyncio\nwaiting, task = map(asyncio.create_task, [wait(), rows()])\nawait waiting\n{ending}"
+    )
+    with Sandbox(capabilities={"rows": rows, "wait": wait}) as box:
+        box.run(source)
+        assert ended
 
 
 @pytest.mark.guarantee("streams")

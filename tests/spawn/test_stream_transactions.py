@@ -33,20 +33,21 @@ def execute(statement):
         return cursor.description and cursor.fetchall()
 """,
     "sqlalchemy": """
-from contextlib import nullcontext
-from sqlalchemy import NullPool, create_engine, orm, text
+from sqlalchemy import create_engine, orm, text
 address = f"postgresql+psycopg://app:pw@127.0.0.1:{port}/app" if port else "sqlite:///shop.db?timeout=120"
-sessions = orm.scoped_session(orm.sessionmaker(create_engine(address, poolclass=NullPool)))
-def atomic(): return nullcontext() if sessions().in_transaction() else sessions.begin()
+savepoints = {} if port else {"autocommit": False}
+engine = create_engine(address, connect_args=savepoints)
+sessions = orm.scoped_session(orm.sessionmaker(engine))
+def atomic(): return sessions.begin_nested() if sessions().in_transaction() else sessions.begin()
 def execute(statement):
     result = sessions.execute(text(statement))
     return result.returns_rows and result.all()
 """,
 }
 APPLICATION = """
-import contextvars, json, threading
+import contextvars, itertools, json, threading, time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 import wetware
 from wetware.agents.session import Session
 
@@ -57,6 +58,18 @@ class Shop:
         with atomic():
             execute("select count(*) from products")
             yield from range(3)
+
+    def slow_rows(self):
+        with atomic():
+            execute("insert into products values ('read')")
+            for number in range(3):
+                time.sleep(0.03)
+                yield number
+
+    def endless_rows(self):
+        with atomic():
+            execute("insert into products values ('overrun')")
+            yield from itertools.repeat(bytes(8 << 20))
 
     def pay(self, payer: str):
         with atomic():
@@ -73,6 +86,9 @@ ENDINGS = {
     READ + "import time; time.sleep(600)": False,
     "kept = await shop.rows(); await anext(kept); await shop.pay(me)": True,
 }
+if way != "thread":  # there, functions are outside the request's transaction, and have no bound
+    ENDINGS["import asyncio; await shop.pay(me); await asyncio.wait_for(shop.slow_rows(), 0.01)"] = False
+    ENDINGS["await shop.pay(me); await shop.endless_rows()"] = False
 
 def serve(name):
     user.set(name)
@@ -82,11 +98,16 @@ def serve(name):
             run = lambda source, **given: wetware.run(source, **options, **given)
         else:
             run = stack.enter_context((Session if way == "session" else wetware.Sandbox)(**options)).run
-        for source, is_ok in ENDINGS.items():
+        for (source, is_ok), request in itertools.product(ENDINGS.items(), [nullcontext, atomic]):
+            if request is atomic and (way == "thread" or "time.sleep" in source):
+                continue
             both.wait(120)
-            result = run(source, values={"me": name}, timeout=1 if "sleep" in source else 120)
-            assert result.ok == is_ok, result.stderr
-            Shop().pay(name)
+            with request():  # as with ATOMIC_REQUESTS, or a session for each request
+                Shop().pay(name)
+                result = run(source, values={"me": name}, timeout=1 if "time.sleep" in source else 120)
+                assert result.ok == is_ok, result.stderr
+                assert "endless" not in source or 'call_in="thread"' in result.stderr, result.stderr
+                Shop().pay(name)
     Shop().pay(name)
 
 if not port:
@@ -99,6 +120,7 @@ with ThreadPoolExecutor(2) as requests:
     list(requests.map(serve, ["ada", "bob"]))
 with atomic():
     committed = sorted(map(list, execute("select * from payments")))
+    assert not execute("select * from products where name = 'overrun'")
 print(json.dumps([committed, [[name, name] for name in sorted(acknowledged)]]))
 """
 
@@ -118,4 +140,4 @@ async def test_two_users_lose_no_acknowledged_write(framework, database, way, tm
     assert done.returncode == 0, done.stderr
     committed, acknowledged = json.loads(done.stdout)
     assert committed == acknowledged
-    assert len(committed) >= 2 * 14  # a snippet's timeout may precede its payment
+    assert len(committed) >= 2 * 20  # a snippet's timeout may precede its payment

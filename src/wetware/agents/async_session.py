@@ -25,7 +25,7 @@ from wetware.agents.options import (
 )
 from wetware.base.uninterrupted import shield, uninterrupted
 from wetware.errors import ClosedError, LocalError
-from wetware.sandbox.agent_limits import step_limits_of, with_agent_defaults
+from wetware.sandbox.agent_limits import with_agent_defaults
 from wetware.sandbox.core.lifecycle import State
 from wetware.sandbox.core.losses import Kept, Loss, LossKind
 from wetware.sandbox.old_guests import install_ahead_source
@@ -98,7 +98,7 @@ class AsyncSession:
         self._options = with_agent_limits(options, node)
         self._tools = Tools(reported_errors=options.reported_errors, call_in=options.call_in)
         capabilities = {**(options.capabilities or {}), **self._tools.capabilities}
-        options = changed(options, step_limits=step_limits_of(options), capabilities=capabilities)
+        options = changed(options, step_limits=self._options.step_limits, capabilities=capabilities)
         self._python = node.interpreter_with(options, idle, None, keep, None)
         self._python.modes |= {"inline_figures": True}
         self._python.supervise()

@@ -100,10 +100,7 @@ class Tools:
     def __init__(
         self, *, reported_errors: Iterable[type[Exception]] = (), call_in: CallIn | None = None
     ) -> None:
-        # Many tools call `asyncio.run`, which fails in a thread that runs an event loop.
-        self._place = CallPlace(
-            call_in or "caller", is_parallel=call_in == "thread", avoids_loops=not call_in
-        )
+        self._place = CallPlace(call_in, for_tools=True)
         self._server = _ToolServer(self._place, tuple(reported_errors))
 
     @property

@@ -103,7 +103,9 @@ class SessionBackend:
     @classmethod
     async def open(cls, find_node: Callable[[], Awaitable[Node | RemoteNode]], options: Options) -> Self:
         """Start or resume a session, with the limits of an agent's."""
-        name, given = options.name, changed(options.without(("name",)), step_limits=step_limits_of(options))
+        name, call_in = options.name, options.call_in or "caller"  # also for an awaited step
+        # Without step limits of its own, it would take those of its save.
+        given = changed(options.without(("name",)), step_limits=step_limits_of(options), call_in=call_in)
         node, idle = await find_node(), math.inf if name is None else NAMED_IDLE_SECONDS
         python = node.interpreter_with(given, idle, None, name, options.expires)
         python.modes |= {"inline_figures": True, "directory": (options.env or {}).get("PWD", "")}

@@ -43,12 +43,6 @@ class SandboxOptions(InterpreterSpec, total=False):
     id: str | None
 
 
-class _Default(str):
-    """A default that a signature shows, but that differs from the same text as an argument."""
-
-    __slots__ = ()
-
-
 class SandboxConstructor:
     """The constructor of `Sandbox` and `AsyncSandbox`."""
 
@@ -134,7 +128,8 @@ class SandboxConstructor:
                 "all", it sees the same processes as the spawner.
             cap_store: The capability store to grant; True grants the spawner's own store.
             call_in: Where host functions and tools run: where the "caller" would have called them, in a
-                "thread", or on the event loop of the "node". The default is "caller".
+                "thread", or on the event loop of the "node". The default is "caller" for sandboxes and
+                blocking calls. For other awaited calls it is "node", and for their tools "thread".
             limits: The limits of each interpreter's whole life; by default 2 GiB of `memory`, 1 GiB of
                 `files` and 256 `descriptors`. Reaching `deadline` or `cpu` costs the variables, so prefer
                 `step_limits`.

@@ -34,7 +34,8 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
         typed: The dataclasses, models, enums and named tuples that results can have. Other ones arrive as
             stand-ins (`docs/reference/values.md`). True lists none.
         call_in: Where host functions and tools run: where the "caller" would have called them, in a "thread",
-            or on the event loop of the "node". The default is "caller".
+            or on the event loop of the "node". The default is "caller" for sandboxes and blocking calls. For
+            other awaited calls it is "node", and for their tools "thread".
         pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
             threads. The number is their default size.
     """

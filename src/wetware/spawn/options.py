@@ -393,7 +393,8 @@ class Options(Values):
         kinds=Kind.SNIPPETS,
         check=checks.one_of("'caller', 'thread' or 'node'", "caller", "thread", "node", None),
         doc='Where host functions and tools run: where the "caller" would have called them, in a "thread", '
-        'or on the event loop of the "node". The default is "caller".',
+        'or on the event loop of the "node". The default is "caller" for sandboxes and blocking calls. For '
+        'other awaited calls it is "node", and for their tools "thread".',
     )
     call_timeout: float | str | None = option(
         None,

@@ -17,7 +17,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Generator
+    from collections.abc import Callable, Collection, Coroutine, Generator
     from concurrent.futures import Executor
 
     from wetware.capnp.wire.message_reader import Sender
@@ -46,10 +46,11 @@ class Caller(Protocol):
     """Calls functions where the option `call_in` says (`sandbox/call_places.py`)."""
 
     context: Context
+    is_default: bool
+    """Whether the option was not given, so that an object's own threads take precedence."""
 
-    @property
-    def stream_limit(self) -> OpenStreams:
-        """The limit on the streams of objects that have none of their own."""
+    async def count_stream(self, source: GeneratorSource, limits: Collection[OpenStreams]) -> None:
+        """Count a stream towards `limits`, or without any towards that of the run or session."""
 
     async def call(
         self,

@@ -53,7 +53,7 @@ class GeneratorSource:
     Attributes:
         declared: What the type hint of the generator's function declares. It applies to a list of items.
         code: The code of that function.
-        is_held: Whether it has been exported.
+        is_counted: Whether the limits on open streams have admitted it (`open_streams.py`).
         is_inert: Whether it runs none of the user's code, and so can be read in any thread.
         must_close: Whether its last holder's release must still close the generator.
         thread: The thread that it keeps, if any (`call_threads.py`).
@@ -68,7 +68,7 @@ class GeneratorSource:
         self._generator = generator
         self.declared = declared
         self.code: CodeType = getattr(generator, "gi_code", None) or self._async().ag_code
-        self.is_held = False
+        self.is_counted = False
         self.is_inert = False
         self.must_close = True
         self.thread: Executor | None = None
@@ -101,7 +101,6 @@ class GeneratorSource:
                 raise failure
 
         self._generator = replaying()
-        self.declared = None
         self.is_inert = self._is_replay = True
 
     def note_if_finished(self) -> None:

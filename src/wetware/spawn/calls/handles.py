@@ -27,6 +27,7 @@ from wetware.base.values.plain_data import restore_key
 from wetware.capnp.client import Client, hook_of
 from wetware.capnp.hooks import Hook
 from wetware.errors import LocalError
+from wetware.spawn.calls.generators import GeneratorSource
 from wetware.spawn.options import capability_of
 
 if TYPE_CHECKING:
@@ -90,6 +91,7 @@ class Conventions(NamedTuple):
         secret: For an actor's creator, the number that identifies it to that actor (`actor_role.py`).
         receiver: The name of the function that has got the handle as an argument, for its warning.
         method: That function and its class, which gives the type variables in its hints their values.
+        count_stream: Counts a generator that this side sends towards the limit of a run or a session.
     """
 
     typed: Typed = None
@@ -101,6 +103,7 @@ class Conventions(NamedTuple):
     secret: int = 0
     receiver: str = ""
     method: tuple[object, object] | None = None
+    count_stream: Callable[[GeneratorSource], Awaitable[None]] | None = None
 
     @property
     def is_typed(self) -> bool:
@@ -232,6 +235,9 @@ async def capabilities_of(handles: Sequence[object], conventions: Conventions) -
         capability = capability_of(handle) if find is None else await find(handle)
         if isinstance(capability, Client) and not capability:
             raise LocalError(f"cannot send a {type(handle).__name__} that has been released or closed")
+        source = getattr(capability, "source", None)
+        if conventions.count_stream and isinstance(source, GeneratorSource):
+            await conventions.count_stream(source)
         found.append(capability if conventions.adopt is None else conventions.adopt(capability))
     return found
 
