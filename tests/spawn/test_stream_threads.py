@@ -254,6 +254,26 @@ def test_generators_for_callbacks_and_in_an_objects_threads_count_too(monkeypatc
     assert "64 streams are open" in caplog.text  # the callback has raised it in the host's function
 
 
+@pytest.mark.guarantee("streams")
+@pytest.mark.slow
+def test_held_streams_cut_off_no_other_generator(monkeypatch):
+    def rows():
+        events.append("started")
+        yield from ["x" * 1000] * 6
+        events.append("ended")
+
+    events = []
+    monkeypatch.setattr(place_streams, "READ_AHEAD_BYTES", 10_000)
+    with Sandbox(capabilities={"rows": rows}) as box:
+        assert (
+            "read or close them" in box.run("held = []\nwhile True: held.append(await rows())").error.message
+        )
+        assert events == ["started", "ended"] * 2
+        assert (
+            box.run("[each async for each in held[0]]; len([each async for each in await rows()])").value == 6
+        )
+
+
 @pytest.mark.slow
 def test_calls_that_fail_at_a_bound_leave_no_stream_counted(monkeypatch):
     monkeypatch.setattr(place_streams, "READ_AHEAD_BYTES", 0)
