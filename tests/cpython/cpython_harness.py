@@ -54,7 +54,7 @@ def cases_in(suite):
 
 
 def prepare_children(library):
-    """Let subprocesses import the package `test`, and give pools processes."""
+    """Let subprocesses import the package `test`, and let pools have two by default."""
     os.environ["WW_POOL_PROCESSES"] = "2"
     if sys.platform == "wasi":
         sys.dont_write_bytecode, sys.pycache_prefix = False, "/tmp/bytecode"  # or each child would compile

@@ -35,6 +35,11 @@ def pool():
     return multiprocessing.pool.ThreadPool(2)
 
 
+@functools.cache
+def processes():
+    return concurrent.futures.ProcessPoolExecutor(1)
+
+
 @dataclasses.dataclass
 class Line:
     created = 0
@@ -110,6 +115,7 @@ class Order:
             "thread's timer": lambda: threading.Timer(3600, self.note).start(),
             "executor": lambda: concurrent.futures.ThreadPoolExecutor().submit(time.sleep, 3600),
             "pool": lambda: pool().apply_async(time.sleep, [3600]),
+            "process pool": lambda: processes().submit(time.sleep, 3600),
             "class": lambda: setattr(Order, "count", 1),
             "other class": lambda: setattr(Line, "created", 1),
             "new attribute": lambda: setattr(Order, "seen", None),
@@ -145,6 +151,9 @@ class Order:
         await asyncio.get_running_loop().run_in_executor(executor, self.read)
         pool().map(abs, range(9))
         await asyncio.to_thread(self.read)
+
+    async def _idle_processes(self):
+        assert await asyncio.wrap_future(processes().submit(repr, Line())) == "Line()"
 
     async def _thread_of_library(self):
         CACHE["listener"] = logging.handlers.QueueListener(queue.Queue())
@@ -213,6 +222,7 @@ async def orders(node):
         pytest.param("thread's timer", "left a thread from line", True, marks=SLOW),
         pytest.param("executor", "left a thread from line", True, marks=SLOW),
         pytest.param("pool", "left a call in a pool", True, marks=SLOW),
+        pytest.param("process pool", "left a call in a pool", True, marks=SLOW),
         ("class", r"assigned to the class attribute Order\.count", True),
         pytest.param("other class", r"assigned to the class attribute Line\.created", True, marks=SLOW),
         pytest.param("new attribute", r"assigned to the class attribute Order\.seen", True, marks=SLOW),
@@ -238,6 +248,7 @@ async def test_method_that_raises_keeps_its_error_and_leaves_nothing(orders):
 async def test_finished_work_and_that_of_libraries_do_not_count(orders, capfd):
     process = await orders["a"].process()
     steps = ["cancelled", "finaliser", "same_value", "joined_thread", "idle_executor", "thread_of_library"]
+    steps.append("idle_processes")
     for what in steps * 2:
         await orders["a"].finish(what)
     await orders["a"].soon()

@@ -102,6 +102,7 @@ PROGRAMS = {
     "trio anyio httpx": (
         """
         import anyio, anyio.abc, httpx, trio
+        from threading import get_ident
         async def answer(stream):
             async with stream:
                 await stream.receive()
@@ -115,6 +116,7 @@ PROGRAMS = {
                     await anyio.sleep_forever()
                 tasks.cancel_scope.cancel()
             assert (await anyio.run_process(["python", "-c", "print(1)"])).stdout == b"1\\n"
+            assert await anyio.to_thread.run_sync(get_ident) != get_ident()
             return await anyio.to_thread.run_sync(int, text)
         print(trio.run(main), anyio.run(main, backend="asyncio"))
         """,

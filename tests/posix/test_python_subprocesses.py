@@ -161,8 +161,8 @@ ended
 
 @pytest.mark.slow
 @pytest.mark.parametrize("pool", ["multiprocessing.Pool", "concurrent.futures.ProcessPoolExecutor"])
-@pytest.mark.parametrize("processes", [0, 2])
-async def test_pools_have_processes_only_with_the_option(node, pool, processes):
+@pytest.mark.parametrize("processes", [None, 0, 2])
+async def test_pools_have_processes_with_or_without_the_option(node, pool, processes):
     source = f"""
 import concurrent.futures, multiprocessing, os
 PARENT = os.getpid()
@@ -172,7 +172,7 @@ with {pool}() as pool:
     found = list(pool.map(is_apart, range(3)))
 found
 """
-    assert await value_of(node, source, pool_processes=processes) == [processes > 0] * 3
+    assert await value_of(node, source, pool_processes=processes) == [True] * 3
 
 
 @pytest.mark.slow

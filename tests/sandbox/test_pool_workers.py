@@ -1,137 +1,232 @@
-"""Each worker of a process pool has its own working directory and random numbers, although it is a thread."""
-
-import random
+"""The workers of a process pool are subprocesses, and the pool outlives snippets, saves and forks."""
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
-from wetware.wasm.python import data_package
+from wetware import Limits
+from wetware.errors import LocalError
 
-pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY]
+pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY, pytest.mark.slow]
 
-PRELUDE = """
-import multiprocessing, os, random, threading, time
+COMMON = """
+import gc, multiprocessing, os, random, time
 from concurrent.futures import ProcessPoolExecutor
-from random import random as uniform
-step = threading.Barrier(3).wait  # makes the three workers take turns
+base = calls = 0
+def set_up(value):
+    global base
+    base = value
+def count():
+    global calls
+    calls += 1
+    return base + calls
 """
-POOLS = pytest.mark.parametrize("pool", ["multiprocessing.Pool(3)", "ProcessPoolExecutor(3)"])
+POOL = f"""{COMMON}
+new_pool = lambda size=1: multiprocessing.Pool(size, set_up, [100])
+begin = lambda function, *given: pool.apply_async(function, given).get
+finish = lambda: (pool.close(), pool.join())
+"""
+EXECUTOR = f"""{COMMON}
+new_pool = lambda size=1: ProcessPoolExecutor(size, None, set_up, [100])
+begin = lambda function, *given: pool.submit(function, *given).result
+finish = lambda: pool.shutdown()
+"""
+KINDS = pytest.mark.parametrize("prelude", [POOL, EXECUTOR], ids=["Pool", "ProcessPoolExecutor"])
+START = "pool = new_pool()\nbegin(count)()"
 
 
-def draws(seed):
-    generator = random.Random(seed)
-    return [[generator.random(), generator.randrange(99), round(generator.gauss(), 9)] for _ in range(3)]
+async def value_of(python, source):
+    result = await python.run(source)
+    assert (result.ok, result.stderr) == (True, "")
+    return result.value
 
 
-@pytest.mark.search
-@pytest.mark.slow
-@POOLS
-async def test_seeding_the_random_module_in_a_pool_worker_affects_only_that_worker(node, pool):
-    source = f"""{PRELUDE}
-def draws(seed):
-    if seed is not None:
-        random.seed(seed)
-    return [[uniform(), random.randrange(99), round(random.gauss(), 9), step()][:3] for _ in range(3)]
-random.seed(7)
-with {pool} as pool:
-    unseeded, seeded = list(pool.map(draws, [None] * 3)), list(pool.map(draws, range(3)))
-step = int
-len({{each[0][0] for each in unseeded}}), seeded, draws(None)"""
+@KINDS
+async def test_workers_have_their_own_globals_directory_and_random_numbers(node, prelude):
+    source = f"""{prelude}
+turn = multiprocessing.Barrier(2)
+def work(number):
+    global current
+    current = number
+    random.seed(number), os.mkdir(place := f"/tmp/{{number}}"), os.chdir(place)
+    turn.wait()
+    print("tea")
+    return current, os.getcwd(), random.random() == random.Random(number).random()
+with new_pool(2) as pool:
+    found = [get() for get in [begin(work, 1), begin(work, 2)]]
+found, os.getcwd(), "current" in globals(), base"""
     result = await node.run(source)
-    assert result.value == (3, [draws(seed) for seed in range(3)], draws(7)), result.stderr
+    assert result.value == ([(1, "/tmp/1", True), (2, "/tmp/2", True)], "/", False, 0), result.stderr
+    assert (result.stdout, result.stderr) == ("tea\ntea\n", "")
 
 
-@pytest.mark.slow
-@POOLS
-async def test_changing_directory_in_a_worker_affects_only_that_worker_and_its_threads(node, pool):
-    source = f"""{PRELUDE}
-def write(name):
-    os.mkdir(name)
-    os.chdir(name)
-    step()
-    thread = threading.Thread(target=lambda: open("file", "w").close())
-    thread.start()
-    thread.join()
-    return os.getcwd()
-os.chdir("/tmp")
-with {pool} as pool:
-    places = list(pool.map(write, "abc"))
-places, os.getcwd(), [os.listdir(name) for name in "abc"]"""
-    result = await node.run(source)
-    assert result.value == (["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3), result.stderr
+@KINDS
+async def test_workers_get_later_definitions_and_keep_their_own_variables(node, prelude):
+    first = f"""{prelude}
+class Point: pass
+i = 2
+def scale(number): return i * number
+{START}
+i = 3
+def late(): return scale(5)
+begin(late)()"""
+    async with node.interpreter() as python:
+        assert await value_of(python, first) == 10  # as after `fork`
+        assert await value_of(python, "[begin(scale, 5)() for i in [4]]") == [15]
+        assert await value_of(python, "def scale(number): return -number\nbegin(late)()") == -5
+        source = "origin = Point()\ndef get(): return origin\ntype(begin(get)()) is Point"
+        assert await value_of(python, source) is True
+        assert await value_of(python, "base = calls = 7\nbegin(count)()") == 102
 
 
 @ISOLATED_TOO
-async def test_chdir_in_a_pool_initializer_affects_the_worker_but_not_the_result_callbacks(node):
-    source = f"""{PRELUDE}
-seen = []
-with multiprocessing.Pool(1, os.chdir, ["/tmp"]) as pool:
-    seen.append(pool.apply_async(os.getcwd, callback=lambda _: seen.append(os.getcwd())).get())
-os.chdir("/tmp"), os.chdir("/")
-seen"""
-    assert (await node.run(source)).value == ["/", "/tmp"]
-
-
-@pytest.mark.search
-@pytest.mark.slow
-async def test_resumed_session_has_the_directory_and_random_state_of_the_main_program_not_of_a_pool_worker(
-    node,
-):
-    source = f"""{PRELUDE}
-def disturb():
-    random.seed(1)
-    os.chdir("/tmp")
-random.seed(7)
-pool = ProcessPoolExecutor(1)
-pool.submit(disturb).result()"""
+@KINDS
+async def test_save_keeps_the_workers_of_an_idle_pool_and_a_fork_starts_its_own(node, prelude):
     async with node.interpreter() as python:
-        assert (await python.run(source)).ok
-        saved = await python.save()
-    async with node.interpreter(start=saved) as python:
-        result = await python.run("pool.submit(disturb).result()\nos.getcwd(), random.random()")
-        assert result.value == ("/", random.Random(7).random()), result.stderr
+        assert await value_of(python, prelude + START) == 101
+        for expected in 102, 103:
+            await python.save()
+            await python.save()
+            assert await value_of(python, "begin(count)()") == expected
+        (fork,) = await python.fork()
+        assert await value_of(python, "finish(); multiprocessing.active_children()") == []
+    async with fork:
+        saved = await fork.save()
+        assert (await value_of(fork, "begin(count)()"), fork.notice) == (101, "")
+        await fork.save()
+        assert await value_of(fork, "begin(count)()") == 102
+    async with node.interpreter(start=saved) as resumed:
+        assert await value_of(resumed, "finish(); multiprocessing.active_children()") == []
 
 
-@pytest.mark.search
-@pytest.mark.nightly
-@pytest.mark.timeout(3600)
-@pytest.mark.skipif(
-    data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
+@KINDS
+@pytest.mark.parametrize("end", ["pool.__exit__(None, None, None)", "del pool; gc.collect()", "exit(7)"])
+async def test_workers_end_with_their_pool_after_a_save(node, prelude, end):
+    async with node.interpreter() as python:
+        await value_of(python, prelude + START)
+        await python.save()
+        result = await python.run(f"{end}\nmultiprocessing.active_children()")
+        assert (result.value == [] or result.reason.code == 7, result.stderr) == (True, "")
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        f"{POOL}{START}; pool.close()",
+        f"{POOL}pool = multiprocessing.Pool(2, maxtasksperchild=1); pool.map(abs, range(3), 1)",
+        f"{EXECUTOR}{START}; pool.shutdown(wait=False)",
+        f"{EXECUTOR}{START}; del pool",
+    ],
+    ids=["closed", "replacing workers", "shut down", "dropped"],
 )
-@pytest.mark.parametrize("imported", ["import numpy.random", ""], ids=["before the pool", "by a worker"])
-async def test_each_pool_worker_has_its_own_numpy_random_state(node, imported):
-    source = f"""{PRELUDE}{imported}
-def draws(generator):
-    return [[generator.normal(), int(generator.binomial(99, 0.4)), step()][:2] for _ in range(3)]
-def work(seed):
-    step()
-    import numpy as np
-    if seed is not None:
-        np.random.seed(seed)
-    return draws(np.random)
-with ProcessPoolExecutor(3) as pool:
-    unseeded = list(pool.map(work, [None] * 3))
-    import numpy as np
-    np.random.seed(3)
-    seeded = list(pool.map(work, range(3)))
-step = int
-seeded.append(draws(np.random))
-len({{each[0][0] for each in unseeded}}), seeded == [draws(np.random.RandomState(n)) for n in range(4)]"""
-    result = await node.run(source, packages=["numpy"])
-    assert result.value == (3, True), result.stderr
+async def test_pool_whose_workers_are_ending_prevents_no_save(node, source):
+    async with node.interpreter() as python:
+        await value_of(python, source)
+        await python.save()
+
+
+@ISOLATED_TOO
+@KINDS
+async def test_busy_pool_is_saved_only_by_force_and_then_starts_new_workers(node, prelude):
+    async with node.interpreter() as python:
+        await value_of(python, prelude + START)
+        await python.save()
+        await value_of(python, "get = begin(time.sleep, 900)")
+        with pytest.raises(LocalError, match="still running"):
+            await python.save()
+        saved = await python.save(force=True)
+        assert (await python.run("begin(count)()")).value == 101
+    async with node.interpreter(start=saved) as resumed:
+        assert (await resumed.run("begin(count)()")).value == 101
+
+
+@KINDS
+async def test_forced_save_for_another_reason_leaves_an_idle_pool_usable(node, prelude):
+    source = "import subprocess; child = subprocess.Popen(['python', '-c', 'import time; time.sleep(900)'])"
+    async with node.interpreter() as python:
+        await value_of(python, f"{prelude}{START}\n{source}")
+        await python.save(force=True)
+        assert (await python.run("begin(count)()")).value == 101
+
+
+@KINDS
+async def test_timeout_ends_the_snippets_calls_and_leaves_the_pool_usable(node, prelude):
+    async with node.interpreter() as python:
+        await value_of(python, prelude + START)
+        assert not (await python.run("time.sleep(900)", timeout=0.2)).ok
+        assert await value_of(python, "begin(count)()") == 102
+        await python.run("get = begin(time.sleep, 900)\nwhile True: get()", timeout=1)
+        assert await value_of(python, "begin(count)()") == 101
+        await python.run("begin(time.sleep, 900)\nfinish()", timeout=1)
+        assert await value_of(python, "base") == 0
+
+
+@KINDS
+@pytest.mark.parametrize("call", ["begin(work)()", "begin(search, 'tea')()"])
+async def test_worker_that_calls_a_host_function_is_referred_to_threads(node, prelude, call):
+    source = (
+        f"import asyncio{prelude}def work(): return asyncio.run(search('tea'))\npool = new_pool()\n{call}"
+    )
+    result = await node.run(source, capabilities={"search": lambda text: text})
+    assert "ThreadPoolExecutor" in result.error.message
+
+
+async def test_task_that_a_worker_cannot_unpickle_raises_in_its_caller(node):
+    source = f"""{POOL}
+class Odd:
+    def __reduce__(self): return int, ("odd",)
+with new_pool() as pool:
+    begin(id, Odd())()"""
+    assert (await node.run(source)).error.name == "ValueError"
+
+
+@KINDS
+async def test_pool_without_subprocesses_names_the_limit(node, prelude):
+    result = await node.run(prelude + START, limits=Limits(subprocesses=0))
+    assert "subprocesses are turned off" in result.stderr
+    assert "ThreadPoolExecutor" in result.stderr
+    assert "wetware/" not in result.stderr
+
+
+@KINDS
+@pytest.mark.parametrize("guard", ["if __name__ == '__main__':", "if True:"])
+async def test_program_uses_a_pool_with_or_without_a_guard(node, tmp_path, prelude, guard):
+    (program := tmp_path / "program.py").write_text(f"""{prelude}
+import asyncio
+from wetware.guest import granted
+def work():
+    return asyncio.run(granted("search")("tea"))
+{guard}
+    with new_pool() as pool:
+        print(begin(count)(), flush=True)
+        begin(work)()
+""")
+    result = await node.run(program, capabilities={"search": lambda text: text})
+    assert (result.stdout, "use a ThreadPoolExecutor" in result.stderr) == ("101\n", True), result.stderr
+
+
+class Squarer:
+    def squares(self, numbers):
+        from concurrent.futures import ProcessPoolExecutor
+
+        with ProcessPoolExecutor(1) as pool:
+            return list(pool.map(Squarer.square, numbers))
+
+    @staticmethod
+    def square(number):
+        return number * number
+
+
+async def test_actor_uses_a_pool(node):
+    async with await node.actor(Squarer) as actor:
+        assert await actor.squares([2, 3]) == [4, 9]
 
 
 async def test_worker_is_set_up_again_after_its_maximum_of_tasks(node):
-    source = f"""{PRELUDE}
+    source = f"""{COMMON}
 def draw(_):
-    return random.randrange(99)
-with multiprocessing.Pool(1, random.seed, [1], maxtasksperchild=2) as pool:
-    found = [pool.map(draw, range(5), 1)]
-with ProcessPoolExecutor(1, None, random.seed, (1,), max_tasks_per_child=2) as pool:
-    found.append(list(pool.map(draw, range(5))))
+    return count()
+with multiprocessing.Pool(1, set_up, [100], maxtasksperchild=2) as pool:
+    found = pool.map(draw, range(5), 1)
 found"""
-    generator = random.Random(1)
-    first, second = generator.randrange(99), generator.randrange(99)
-    result = await node.run(source)
-    assert result.value == [[first, second, first, second, first]] * 2, result.stderr
+    assert await value_of(node, source) == [101, 102, 101, 102, 101]

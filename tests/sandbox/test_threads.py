@@ -36,12 +36,68 @@ async def test_threaded_programs_print_the_same_output_as_on_native_cpython(node
         assert (name, result.reason, result.stderr, result.stdout) == (name, Exited(0), "", f"{printed}\n")
 
 
-async def test_asyncio_to_thread_runs_inline_unless_a_default_executor_is_set(node):
+@pytest.mark.slow
+@BOTH_WAYS
+async def test_timeout_of_to_thread_fires_and_its_idle_thread_prevents_no_fork(node, where):
     source = """
-in_place = await asyncio.to_thread(threading.get_ident) == threading.get_ident()
-asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
-in_place, await asyncio.to_thread(threading.get_ident) == threading.get_ident()"""
-    assert list((await node.run(PRELUDE + source)).value) == [True, False]
+gate = threading.Event()
+server = await asyncio.start_server(print, "127.0.0.1", 8000)
+try:
+    await asyncio.wait_for(asyncio.to_thread(gate.wait), 0.01)
+except TimeoutError:
+    server.close()
+    gate.set()
+    await asyncio.get_running_loop().run_in_executor(None, time.sleep, 0.01)
+gate.is_set()"""
+    in_thread = "await asyncio.to_thread(threading.get_ident) != threading.get_ident()"
+    async with node.interpreter(**where) as python:
+        assert (await python.run(PRELUDE + source)).value is True
+        (fork,) = await python.fork()
+        async with fork:
+            for each in python, fork:
+                assert ((await each.run(in_thread)).value, each.notice) == (True, "")
+
+
+async def test_idle_thread_causes_no_note_about_servers_and_a_lookup_starts_none(node):
+    source = """
+server = await asyncio.start_server(print, "localhost", 8000)
+count = threading.active_count()
+await asyncio.to_thread(int)
+count"""
+    async with node.interpreter() as python:
+        result = await python.run(PRELUDE + source)
+    assert (result.value, result.stderr) == (1, "")
+
+
+async def test_durable_function_calls_to_thread_inline(node):
+    source = """
+from wetware.guest.functions import begin, result
+async def function():
+    return await asyncio.to_thread(threading.get_ident) == threading.get_ident()
+await begin("name", function, [], {}, 60)
+result()"""
+    async with node.interpreter() as python:
+        assert (await python.run(PRELUDE + source)).value is True
+
+
+@pytest.mark.slow
+async def test_durable_function_with_an_idle_process_pool_is_suspended(node):
+    source = """
+from concurrent.futures import ProcessPoolExecutor
+from wetware.guest.functions import ask, begin, go_on, result
+async def function():
+    with ProcessPoolExecutor(1) as pool:
+        first = await asyncio.wrap_future(pool.submit(abs, -1))
+        await ask("ada", "done?")
+        return first + pool.submit(abs, -2).result()
+report = await begin("name", function, [], {}, 0.02)
+while not report["rests"]: report = await go_on({}, 0.02)"""
+    async with node.interpreter() as python:
+        assert (await python.run(PRELUDE + source)).ok
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        result = await python.run("await go_on({'1': 'yes'}, 60)\nresult()")
+        assert result.value == 3, result.stderr
 
 
 @pytest.mark.slow
@@ -327,7 +383,7 @@ await begin("name", function, [], {}, 0.02)"""
 
 # --- pools of processes ---
 @pytest.mark.slow
-async def test_process_pool_works_on_copies_of_its_arguments_and_warns_that_it_is_not_parallel(node):
+async def test_process_pool_works_on_copies_of_its_arguments(node):
     source = """
 import itertools, multiprocessing
 from concurrent.futures import ProcessPoolExecutor
@@ -344,7 +400,7 @@ pool = multiprocessing.Pool(1)
 pool.map_async(abs, [-1], callback=print); pool.close(); pool.join()
 with ProcessPoolExecutor() as executor:
     print(list(executor.map(append, [mine])), failure(executor.submit(lambda: 1).result))
-print(mine, 1 <= len(started) <= 2)"""
+print(mine, started)"""
     result = await node.run(source)
     assert result.stdout.splitlines() == [
         "[[1]] [8] [1, 2]",
@@ -352,10 +408,9 @@ print(mine, 1 <= len(started) <= 2)"""
         "5",
         "[1]",
         "[[1]] PicklingError",
-        "[] True",
+        "[] []",
     ]
-    assert result.stderr.count("nothing runs in parallel") == 1
-    assert result.stderr.startswith("<snippet>:9: RuntimeWarning")
+    assert result.stderr == ""
 
 
 @pytest.mark.slow
@@ -364,19 +419,18 @@ async def test_process_pool_initializers_run_as_on_linux(node):
 import multiprocessing, signal
 from concurrent.futures import ProcessPoolExecutor
 def set_up(items, lock):
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    items.append(1); copies.append((items, lock is shared))
-mine, copies, shared, handler = [], [], threading.Lock(), signal.getsignal(signal.SIGINT)
+    with lock: signal.signal(signal.SIGINT, signal.SIG_IGN)
+    items.append(1)
+mine, shared, handler = [], multiprocessing.Lock(), signal.getsignal(signal.SIGINT)
 for kind in (multiprocessing.Pool, lambda size, *more: ProcessPoolExecutor(size, None, *more)):
     for initializer in ((set_up, (mine, shared)), (signal.signal, (signal.SIGINT, signal.SIG_IGN))):
-        with kind(1, *initializer) as pool: assert list(pool.map(time.strftime, ["%%"])) == ["%"]
-print(mine, copies, signal.getsignal(signal.SIGINT) is handler)
+        with kind(1, *initializer) as pool: assert list(pool.map(signal.getsignal, [2])) == [signal.SIG_IGN]
+print(mine, signal.getsignal(signal.SIGINT) is handler)
 with ProcessPoolExecutor(1, initializer=int, initargs=["x"]) as pool:
     print(type(pool.submit(abs, 1).exception()).__name__)
 with ThreadPoolExecutor() as pool:
     print(type(pool.submit(signal.signal, signal.SIGINT, signal.SIG_IGN).exception()).__name__)
     print(pool.submit(threading.get_native_id).result() != threading.current_thread().native_id)"""
     result = await node.run(PRELUDE + source)
-    expected = ["[] [([1], True), ([1], True)] True", "BrokenProcessPool", "ValueError", "True"]
+    expected = ["[] True", "BrokenProcessPool", "ValueError", "True"]
     assert result.stdout.splitlines() == expected, result.stderr
-    assert "global variables, `os.environ` and `sys.stdout`" in result.stderr

@@ -135,8 +135,7 @@ class SandboxConstructor:
                 `step_limits`.
             step_limits: The `deadline` (by default 300 s), `cpu` and `output` (8 MiB) of each snippet or
                 command.
-            pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
-                threads. The number is their default size.
+            pool_processes: The value of `os.cpu_count()`, and so the default size of a process pool.
             usage: Accumulates the resources that the process and its descendants use.
             **options: Any other argument raises an error that names the right one.
         """

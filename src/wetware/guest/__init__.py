@@ -20,8 +20,8 @@ The other files make the interpreter behave as users expect:
 - `threads.py`, `background_work.py`, `snapshot_resources.py` and `http_connections.py` let a session be saved
   and resumed.
 - `runner/` is the interpreter's main program, with the patches of standard modules and packages.
-- `notebook/` has magics, `processes/` subprocesses and the `python` command, `multiprocess/` and `pools.py`
-  process pools, `curl/` the command `curl`, and `serving/` the ASGI server.
+- `notebook/` has magics, `processes/` subprocesses and the `python` command, `multiprocess/` process
+  pools, `pools.py` thread pools, `curl/` the command `curl`, and `serving/` the ASGI server.
 """
 
 from __future__ import annotations

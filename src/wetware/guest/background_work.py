@@ -126,6 +126,8 @@ def end_all() -> str:
     """End all threads and subprocesses, and describe them. The next snapshot leaves out any that remain."""
     threads.pause_others()
     _forced[:] = [running := _describe_threads()]
+    if pools := sys.modules.get("wetware.guest.multiprocess.process_pools"):
+        pools.stop_all()
     if running:
         _unwind_threads()  # first, or a pool would replace its killed workers
     children = [
@@ -136,6 +138,8 @@ def end_all() -> str:
     with contextlib.suppress(OSError, AttributeError):  # there are none, or format 5 has no `kill`
         os.kill(-1, _SIGKILL)
         running.insert(0, "all subprocesses")
+    if pools:
+        pools.forget_workers()
     for child in children:  # a resumed process would find no such child, and report success
         child.returncode = -_SIGKILL
     return ", ".join(running)

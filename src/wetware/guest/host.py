@@ -84,10 +84,6 @@ if TYPE_CHECKING:
         def run_alone(self, alone: bool) -> None: ...
         def count(self) -> int: ...
         def describe(self, names: str) -> None: ...
-        def new_context(self) -> int: ...
-        def enter_context(self, context: int) -> int: ...
-        def make_private(self, context: int, address: int, size: int) -> bool: ...
-        def release_context(self, context: int) -> None: ...
 
     _host = _Host()
     _threads = _Threads()
@@ -107,6 +103,7 @@ __all__ = [
     "READABLE",
     "REQUESTS_READABLE",
     "REQUESTS_WRITABLE",
+    "SNIPPET_NUMBER",
     "SOCKETS_READY",
     "STDIN",
     "STDIN_READABLE",
@@ -121,13 +118,10 @@ __all__ = [
     "describe_threads",
     "disk_space",
     "duplicate_descriptor",
-    "enter_context",
     "file_usage_flags",
     "finish_snippet",
     "forget_inherited_handles",
     "is_in_append_mode",
-    "make_memory_private_to_context",
-    "new_context",
     "next_reply",
     "precompiled_code",
     "prepare_for_snapshot",
@@ -141,7 +135,6 @@ __all__ = [
     "read_request",
     "read_rest",
     "receive_files",
-    "release_context",
     "require_sandbox",
     "reset_preopened_directories",
     "serve",
@@ -183,6 +176,8 @@ FILES_OPEN_FLAG: Final = 2
 
 IN_SUBPROCESS: Final[list[int]] = []
 """Holds the pid if this interpreter is the `python` command."""
+SNIPPET_NUMBER: Final = [0]
+"""How many snippets this interpreter has started."""
 
 
 class ProcessStart(TypedDict):
@@ -517,32 +512,3 @@ def thread_count() -> int:
 def describe_threads(names: str) -> None:
     """Send the names of the running threads to the host, which lists them if it refuses a snapshot."""
     _threads.describe(names.encode(errors="replace").decode())
-
-
-def new_context() -> int:
-    """Create a thread context, and return its id. Raises `MemoryError`.
-
-    The threads in a context have their own working directory, which starts as a copy of the current one.
-    """
-    if not (context := _threads.new_context()):
-        raise MemoryError
-    return context
-
-
-def enter_context(context: int) -> int:
-    """Switch the calling thread to a context from `new_context`, and return its previous context.
-
-    The value 0 stands for no context.
-    """
-    return _threads.enter_context(context)
-
-
-def make_memory_private_to_context(context: int, address: int, size: int) -> None:
-    """Give a thread context (see `new_context`) its own copy of a memory range. Raises `MemoryError`."""
-    if not _threads.make_private(context, address, size):
-        raise MemoryError
-
-
-def release_context(context: int) -> None:
-    """Release a thread context (see `new_context`). It is freed once no thread uses it."""
-    _threads.release_context(context)

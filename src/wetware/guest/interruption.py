@@ -44,7 +44,7 @@ _UNINTERRUPTIBLE_MODULE_PREFIXES: Final = ("wetware.", "asyncio.")
 _BLOCKING_CALL_MODULES: Final = (
     *("wetware.guest.pip_command", "wetware.guest.pools", "wetware.guest.runner.file_control"),
     *("wetware.guest.processes.", "wetware.guest.multiprocess.", "wetware.guest.script"),
-    "wetware.guest.runner.key_derivation",
+    *("wetware.guest.runner.key_derivation", "wetware.base.wrapping"),
     "wetware.guest.runner.trio_support",
     *("wetware.guest.notebook.", "wetware.guest.outcome"),  # they run the snippet's code
 )

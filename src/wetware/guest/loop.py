@@ -3,7 +3,6 @@
 Invariants:
 
 1. Timers, the channel to the host, sockets, standard input and other threads wake the loop.
-   `asyncio.to_thread` calls its function synchronously, unless the program has an executor or threads.
 2. A host call costs as much as a loop iteration, so they are avoided. The clock is read only if there is a
    timer. While callbacks are ready and there is nothing to write, the host is polled only every
    `host_selector.MAX_ITERATIONS_WITHOUT_POLL` iterations.
@@ -25,6 +24,7 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import socket
 import sys
 from collections.abc import Callable, Collection, Mapping
 from threading import get_ident
@@ -48,11 +48,14 @@ MAX_CANCELLED_TIMERS: Final = 100
 """With more cancelled timers than this, asyncio's standard iteration runs to purge them."""
 
 _DEBUG_VARIABLE: Final = "PYTHONASYNCIODEBUG"
+_LOOKUP_OPTIONS: Final = ("family", "type", "proto", "flags")
 
 
 class GuestLoop(asyncio.SelectorEventLoop):
     """The event loop of a guest."""
 
+    is_durable = False
+    """Whether it runs a durable function."""
     _default_executor: Any  # private to asyncio
     _stopping: bool  # likewise
 
@@ -354,22 +357,24 @@ class GuestLoop(asyncio.SelectorEventLoop):
             raise ssl.SSLError(1, "the peer has sent plain text before the handshake: read it first")
         return await super().start_tls(transport, protocol, *args, **named)  # type: ignore[arg-type]  # as above
 
-    @property
-    def uses_threads(self) -> bool:
-        """Whether blocking calls run in threads by default.
+    # The host answers a lookup at once, so a thread would only make each connection slower.
+    async def getaddrinfo(  # type: ignore[override]  # it passes the same arguments on
+        self, host: bytes | str | None, port: bytes | str | int | None, **options: int
+    ) -> object:
+        """Look up the addresses of a host."""
+        return socket.getaddrinfo(host, port, *(options.get(name, 0) for name in _LOOKUP_OPTIONS))
 
-        Running such calls synchronously is faster, and keeps the session saveable. However, a synchronous
-        call would deadlock if it waited for a thread that needs the event loop. A subprocess is never saved,
-        and runs code that was written for Linux.
+    @property
+    def calls_inline(self) -> bool:
+        """Whether the default executor's calls run on the loop's own thread, as in a durable function.
+
+        Such a call would deadlock if it waited for a thread that needs the loop, so there must be none.
         """
-        return bool(host.IN_SUBPROCESS) or self._default_executor is not None or threads.has_other_threads()
+        return self.is_durable and self._default_executor is None and not threads.has_other_threads()
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
-        """Run the function in the executor.
-
-        If `executor` is None and `uses_threads` is false, call the function synchronously instead.
-        """
-        if executor is not None or self.uses_threads:
+        """Run the function in the executor, or at once if that is None and `calls_inline` is true."""
+        if executor is not None or not self.calls_inline:
             return super().run_in_executor(executor, func, *args)
         answer = self.create_future()
         try:

@@ -1,161 +1,24 @@
-"""Runs `multiprocessing.Pool` and `ProcessPoolExecutor` on threads, unless `processes/pool_size.py` is set.
+"""Runs `multiprocessing.pool.ThreadPool` on threads that exist only while it needs them.
 
-Invariants:
-
-1. Functions, arguments and results are pickled, as between processes. So a worker cannot change its caller's
-   arguments, and what cannot be pickled fails as it does on Linux.
-2. Each worker has its own working directory and random numbers (`worker_state.py`). All other state of the
-   process is shared, and nothing runs in parallel. The first such pool warns about both.
-3. A pool has threads only while it needs them, so a session with an idle pool can be saved (`threads.py`).
-4. A running call cannot be stopped. `terminate` discards the calls that have not started.
+So a session with an idle pool can be saved (`threads.py`). Process pools are in `multiprocess/`.
 """
 
 from __future__ import annotations
 
-import contextlib
 import os
-import pickle
-import sys
 import threading
-import warnings
 import weakref
 from collections import deque
-from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
-
-from wetware.guest.processes import pool_size
-from wetware.guest.worker_state import WorkerState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["ProcessPoolExecutor", "Workers", "patch_pool_to_use_threads"]
+__all__ = ["Workers", "patch_thread_pool"]
 
 MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
-NOT_PARALLEL_MESSAGE: Final = (
-    "this pool's workers are threads: nothing runs in parallel, and the workers share global variables, "
-    "`os.environ` and `sys.stdout`; for processes, start the sandbox with pool_processes=4, "
-    f"or set the environment variable {pool_size.VARIABLE}=4"
-)
-
-_has_warned: Final = threading.Event()
-_this_thread: Final = threading.local()
-_signals: Final[Any] = sys.modules["_signal"]
-_set_signal_handler: Final = _signals.signal
-
-
-def _warn_not_parallel_once(stacklevel: int) -> None:
-    if not _has_warned.is_set():
-        _has_warned.set()
-        warnings.warn(NOT_PARALLEL_MESSAGE, RuntimeWarning, stacklevel=stacklevel + 1)
-
-
-def _set_handler_unless_worker(number: int, handler: object, /) -> object:
-    """Set a signal's handler, unless the caller is a worker of a pool.
-
-    Pool workers receive no signals, so for them this function only returns the current handler.
-    """
-    if hasattr(_this_thread, "state"):
-        return _signals.getsignal(number)
-    return _set_signal_handler(number, handler)
-
-
-class _WorkerSetup:
-    """A function that makes a new thread a worker of a process pool.
-
-    Each worker gets its own copy of `initargs`, except for those that cannot be pickled, such as locks.
-    After `max_calls` calls, the thread is set up again, in place of a new process.
-
-    Attributes:
-        directory: The working directory in which the next worker starts.
-    """
-
-    def __init__(
-        self, initializer: Callable[..., object] | None, initargs: Iterable[Any], max_calls: int | None
-    ) -> None:
-        if initializer is not None and not callable(initializer):
-            raise TypeError("initializer must be a callable")
-        if max_calls is not None and max_calls < 1:
-            raise ValueError(f"invalid maximum of tasks per child {max_calls!r}: use a positive int or None")
-        self._max_calls = max_calls
-        _signals.signal = _set_handler_unless_worker  # not `signal.signal`, which may be the initializer
-        self._initializer = initializer
-        self._getters = [] if initializer is None else [_make_copy_function(each) for each in initargs]
-        self.directory = os.getcwd()  # noqa: PTH109 - avoids importing pathlib
-
-    def __call__(self) -> None:
-        _this_thread.state = state = WorkerState(self.directory)
-        if self._initializer is not None:
-            with state.activate():
-                self._initializer(*(get() for get in self._getters))
-        _this_thread.setup, _this_thread.calls_left = self, self._max_calls
-
-
-def _make_copy_function(value: object) -> Callable[[], object]:
-    """Return a function that returns a copy of `value`, or `value` itself if it cannot be pickled."""
-    with contextlib.suppress(Exception):  # `__reduce__` may raise anything
-        return partial(pickle.loads, pickle.dumps(value))
-    return lambda: value
-
-
-def _call_pickled(content: bytes) -> Any:
-    """Call a pickled function with its arguments, and return a copy of the result."""
-    if _this_thread.calls_left == 0:
-        _this_thread.setup()
-    if _this_thread.calls_left is not None:
-        _this_thread.calls_left -= 1
-    with _this_thread.state.activate():  # the pool's callbacks also run in this thread, but outside its state
-        function, arguments, named = pickle.loads(content)  # noqa: S301 - pickled by this process
-        result = pickle.dumps(function(*arguments, **named))
-    return pickle.loads(result)  # noqa: S301 - as above
-
-
-class ProcessPoolExecutor(ThreadPoolExecutor):
-    """A replacement for `concurrent.futures.ProcessPoolExecutor` that uses threads instead of processes."""
-
-    BROKEN: type[Any]
-    """The base class raises this after an initializer has failed. `runner/package_patches.py` sets it."""
-    WITH_PROCESSES: type[Any]
-    """The standard class, which is set there too."""
-
-    def __new__(cls, *given: object, **named: object) -> Any:
-        """Return the standard executor instead, if pools have processes."""
-        is_standard = cls is ProcessPoolExecutor and pool_size.processes()
-        return cls.WITH_PROCESSES(*given, **named) if is_standard else super().__new__(cls)
-
-    def __init__(
-        self,
-        max_workers: int | None = None,
-        mp_context: object = None,
-        initializer: Callable[..., object] | None = None,
-        initargs: tuple[Any, ...] = (),
-        *,
-        max_tasks_per_child: int | None = None,
-    ) -> None:
-        del mp_context
-        size = (os.cpu_count() or 1) if max_workers is None else max_workers
-        self._setup = _WorkerSetup(initializer, initargs, max_tasks_per_child)
-        super().__init__(size, "ProcessPoolExecutor", self._setup)
-        _warn_not_parallel_once(2)
-
-    def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
-        """Schedule a call. If the call cannot be pickled, the returned future holds the error."""
-        try:
-            content = pickle.dumps((fn, args, kwargs))
-        except Exception as error:  # noqa: BLE001 - `__reduce__` may raise anything
-            failed: Future[Any] = Future()
-            failed.set_exception(error)
-            return failed
-        self._setup.directory = os.getcwd()  # noqa: PTH109 - workers start on demand, as on Linux
-        return super().submit(_call_pickled, content)
-
-    def terminate_workers(self) -> None:
-        """Cancel the calls that have not started, and shut down without waiting."""
-        self.shutdown(wait=False, cancel_futures=True)
-
-    kill_workers = terminate_workers
 
 
 class Workers:
@@ -264,14 +127,12 @@ class _Dispatcher:
     Args:
         results: The pool's unfinished result objects, by job number.
         workers: The threads that run the calls.
-        pickles: Whether to pickle each call and its result.
     """
 
-    def __init__(self, results: dict[int, Any], workers: Workers, *, pickles: bool) -> None:
+    def __init__(self, results: dict[int, Any], workers: Workers) -> None:
         self._results = results
         self._workers = workers
         self._feeder = Workers(1, "PoolFeeder")
-        self._pickles = pickles
         self._result_lock = threading.Lock()  # result objects and callbacks expect one thread at a time
 
     def put(self, job: tuple[Iterable[Any], Callable[[int], object] | None]) -> None:
@@ -283,13 +144,10 @@ class _Dispatcher:
 
     def _submit_calls(self, calls: Iterable[Any], set_length: Callable[[int], object] | None) -> None:
         index = -1
-        for job, index, *call in calls:
+        for job, index, function, arguments, named in calls:
             if self._workers.is_terminated:
                 return
-            function, arguments, named = call
             try:
-                if self._pickles:
-                    function, arguments, named = _call_pickled, (pickle.dumps(call),), {}
                 run = partial(self._run, job, index, partial(function, *arguments, **named))
                 self._workers.submit(run, wait_for_space=True)
             except Exception as error:  # noqa: BLE001 - the caller receives it
@@ -331,19 +189,14 @@ class _Dispatcher:
 
 
 class _PoolMethods:
-    """The methods of `multiprocessing.pool.Pool` that manage processes, implemented with threads."""
-
-    _wrap_exception: bool  # False in `ThreadPool`
+    """The methods of `ThreadPool` that manage its threads."""
 
     def __init__(
         self,
         processes: int | None = None,
         initializer: Callable[..., object] | None = None,
         initargs: Iterable[Any] = (),
-        maxtasksperchild: int | None = None,
-        context: object = None,
     ) -> None:
-        del context
         self._state = "INIT"
         self._processes = size = (os.cpu_count() or 1) if processes is None else processes
         self._pool = [None] * size  # `map` computes its chunk size from this
@@ -351,16 +204,12 @@ class _PoolMethods:
             raise ValueError("Number of processes must be at least 1")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
-        if self._wrap_exception:
-            initializer, initargs = _WorkerSetup(initializer, initargs, maxtasksperchild), ()
         workers = Workers(
             size, "PoolWorker", None if initializer is None else partial(initializer, *initargs)
         )
         self._cache: dict[int, Any] = {}
-        self._taskqueue = _Dispatcher(self._cache, workers, pickles=self._wrap_exception)
+        self._taskqueue = _Dispatcher(self._cache, workers)
         weakref.finalize(self, self._taskqueue.close).atexit = False
-        if self._wrap_exception:
-            _warn_not_parallel_once(3)  # `multiprocessing.Pool` is a function that calls this
         self._state = "RUN"
 
     def close(self) -> None:
@@ -381,20 +230,7 @@ class _PoolMethods:
         self._taskqueue.join()
 
 
-class _MethodByMode:
-    """A method of `Pool` in two versions. Each pool chooses for itself, as the module may be preloaded."""
-
-    def __init__(self, with_processes: Callable[..., None], with_threads: Callable[..., None]) -> None:
-        self._versions = with_threads, with_processes
-
-    def __get__(self, pool: Any, _owner: object = None) -> Callable[..., None]:
-        if pool is None:  # a subclass calls `Pool.__init__(self)`
-            return lambda pool, *given, **named: self.__get__(pool)(*given, **named)
-        wanted = pool._wrap_exception and bool(pool_size.processes())  # noqa: SLF001 - it is False in `ThreadPool`
-        return partial(self._versions[vars(pool).setdefault("_has_processes", wanted)], pool)
-
-
-def patch_pool_to_use_threads(module: Any) -> None:
-    """Make the classes of `multiprocessing.pool` run on threads."""
+def patch_thread_pool(thread_pool: type) -> None:
+    """Replace the methods of `ThreadPool` that start and end threads."""
     for name in ("__init__", "close", "terminate", "join"):
-        setattr(module.Pool, name, _MethodByMode(getattr(module.Pool, name), getattr(_PoolMethods, name)))
+        setattr(thread_pool, name, getattr(_PoolMethods, name))

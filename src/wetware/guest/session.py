@@ -28,6 +28,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar, TypeVarTuple, Unpack, cast, overload
 
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.guest_protocol.snippet_request import PLAIN_VARIABLE
 from wetware.base.typed_values.calls import IS_PLAIN_PROGRAM
 from wetware.capnp.pending import await_or_undo
@@ -35,8 +36,13 @@ from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.capnp.values import KeptStruct
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
-from wetware.guest.host import require_sandbox
-from wetware.guest.host_objects import GRANTED_HOOKS, GrantedObject, resolve_granted_object
+from wetware.guest.host import IN_SUBPROCESS, require_sandbox
+from wetware.guest.host_objects import (
+    GRANTED_HOOKS,
+    IN_SUBPROCESS_MESSAGE,
+    GrantedObject,
+    resolve_granted_object,
+)
 from wetware.guest.link import HOST_CONNECTION_OPTIONS, GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
@@ -396,6 +402,8 @@ def forget_host(why: str) -> None:
 
 
 async def _find_granted_object(name: str) -> Proxy:
+    if IN_SUBPROCESS and name != INSTALLER_NAME:
+        raise NotGrantedError(IN_SUBPROCESS_MESSAGE.format(repr(name)))
     if not _host and not is_relayed():
         await _share_login()
     # Like the call itself, this has no timeout: a busy program would miss a reply that has long arrived.

@@ -462,6 +462,8 @@ class SnippetRunner:
         """Initialize a process that was resumed from a snapshot, using its first request."""
         snapshot_resources.restore_resources(self._loop)
         background_work.after_resume()
+        if pools := threads.process_pools():
+            pools.forget_workers()
         self._interruption.install()
         self._detach_stdin()
         self._meet_host(first)
@@ -510,6 +512,7 @@ class SnippetRunner:
             return
         if HAS_SENT_HANDLES[0]:
             report_idleness(self._loop, is_idle=False)
+        host.SNIPPET_NUMBER[0] += "action" not in request
         threads.resume_others()
         self._open_stdin(request.get("stdin", b""))
         self._short_value = ""
@@ -528,7 +531,7 @@ class SnippetRunner:
             report_idleness(self._loop, is_idle=True)
         if "action" in request:
             reply["version"] = snippet_request.VERSION
-        elif threads.has_other_threads() and not self._keeps_modules:
+        elif threads.has_other_threads() and not self._keeps_modules and threads.has_busy_threads():
             self._warn_of_listeners()
             if paused_ports := self._known_ports - listeners.PASSED_PORTS:
                 reply["paused_ports"] = sorted(paused_ports)
@@ -633,6 +636,8 @@ class SnippetRunner:
             self._short_value = ""
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()
+                if pools := threads.process_pools():
+                    pools.stop_snippets_calls()
                 while spawning.STARTED:
                     spawning.kill_job(spawning.STARTED.pop())
             fields = self.report_failure(error, request)

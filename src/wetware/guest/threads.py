@@ -20,17 +20,19 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.guest import host
 
 if TYPE_CHECKING:
-    from types import CodeType
+    from types import CodeType, ModuleType
 
 __all__ = [
     "busy_thread_names",
     "end_idle_workers",
+    "has_busy_threads",
     "has_other_threads",
     "install",
     "is_main",
     "join_all",
     "pause_others",
     "prepare_snapshot",
+    "process_pools",
     "resume_others",
 ]
 
@@ -92,6 +94,12 @@ def busy_thread_names() -> list[str]:
     return [thread.name for thread, pool in _idle_pools().items() if pool is None]
 
 
+def has_busy_threads() -> bool:
+    """Return whether any other thread is not an idle pool worker. This is faster than naming them."""
+    pools = _pools_by_thread()
+    return None in pools.values() or _thread._count() > len(pools)  # noqa: SLF001 - see `has_other_threads`
+
+
 def end_idle_workers() -> bool:
     """End all pool workers if they are idle and there are no other threads besides the main thread.
 
@@ -119,6 +127,11 @@ def prepare_snapshot() -> None:
                 host.yield_to_other_threads()
 
 
+def process_pools() -> ModuleType | None:
+    """Return `multiprocess/process_pools.py`, if the program has imported a kind of process pool."""
+    return sys.modules.get("wetware.guest.multiprocess.process_pools")
+
+
 def _idle_pools() -> dict[threading.Thread, Any]:
     """Return a mapping from each thread, except the main thread, to its pool.
 
@@ -126,13 +139,17 @@ def _idle_pools() -> dict[threading.Thread, Any]:
 
     Each returned pool has an `end_workers` method.
     """
-    frames = sys._current_frames()  # noqa: SLF001 - there is no other way
-    # A thread of `_thread` that has called `current_thread` stays listed after its end, but has no frame.
-    others = [each for each in threading.enumerate() if each.ident != _MAIN_IDENT and each.ident in frames]
-    pools = {each: _idle_pool_of(each, frames[each.ident or 0].f_code) for each in others}
+    pools = _pools_by_thread()
     if pools and None not in pools.values() and _executors_have_work():
         return {each: None if isinstance(pool, _IdleExecutor) else pool for each, pool in pools.items()}
     return pools
+
+
+def _pools_by_thread() -> dict[threading.Thread, Any]:
+    frames = sys._current_frames()  # noqa: SLF001 - there is no other way
+    # A thread of `_thread` that has called `current_thread` stays listed after its end, but has no frame.
+    others = [each for each in threading.enumerate() if each.ident != _MAIN_IDENT and each.ident in frames]
+    return {each: _idle_pool_of(each, frames[each.ident or 0].f_code) for each in others}
 
 
 def _idle_pool_of(thread: Any, running: CodeType) -> Any:
@@ -144,6 +161,8 @@ def _idle_pool_of(thread: Any, running: CodeType) -> Any:
     pools: Any = sys.modules.get("wetware.guest.pools")
     if pools is not None and isinstance(workers := getattr(target, "__self__", None), pools.Workers):
         return workers if workers.is_idle else None
+    if (keepers := process_pools()) and (keeper := keepers.pool_of(thread)):
+        return None if keeper.has_calls() else keeper
     executors: Any = sys.modules.get(_EXECUTOR_MODULE)
     if executors is None or running is not executors._worker.__code__:  # noqa: SLF001 - it has no API for this
         return None

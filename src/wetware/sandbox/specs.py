@@ -36,8 +36,7 @@ class SandboxSpec(CommonSpec, HostSpec, total=False):
         call_in: Where host functions and tools run: where the "caller" would have called them, in a "thread",
             or on the event loop of the "node". The default is "caller" for sandboxes and blocking calls. For
             other awaited calls it is "node", and for their tools "thread".
-        pool_processes: Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of
-            threads. The number is their default size.
+        pool_processes: The value of `os.cpu_count()`, and so the default size of a process pool.
     """
 
     values: Mapping[str, object] | None

@@ -169,7 +169,7 @@ HEADERS: Final = Check(
     lambda given: all(map(_is_named, (given, *given.values()))) if isinstance(given, Mapping) else not given,
 )
 POOL_SIZE: Final = Check(
-    "a number of processes, or 0 for threads",
+    "a number of processes, or 0 for the default",
     lambda given: given is None or (type(given) is int and given >= 0),
 )
 

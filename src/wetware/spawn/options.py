@@ -473,8 +473,7 @@ class Options(Values):
         role=Role.AT_CREATION,
         kinds=Kind.SNIPPETS,
         check=checks.POOL_SIZE,
-        doc="Gives `multiprocessing.Pool` and `ProcessPoolExecutor` subprocesses instead of threads. The "
-        "number is their default size.",
+        doc="The value of `os.cpu_count()`, and so the default size of a process pool.",
     )
     usage: Usage | None = option(
         None,

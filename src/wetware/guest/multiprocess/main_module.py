@@ -3,6 +3,8 @@
 The child gets the module's functions and classes, and the variables that their code names. Later messages
 refer to them by name. A variable that cannot be pickled is left out, and using it raises a `NameError`.
 If it is a function, such as one of the host, that error gives the reason.
+
+A pool's workers also get later definitions (`Updates`), because a snippet cannot make them before the pool.
 """
 
 from __future__ import annotations
@@ -16,15 +18,25 @@ import importlib
 import io
 import marshal
 import operator
+import os
+import pickle
 import sys
+import tempfile
+import threading
 import types
 import typing
-from multiprocessing.reduction import ForkingPickler
-from typing import Final, NoReturn
+import weakref
+from multiprocessing.queues import Queue, SimpleQueue
+from multiprocessing.reduction import DupFd, ForkingPickler
+from typing import TYPE_CHECKING, Final, NoReturn
 
-from wetware.guest.host_objects import GrantedObject
+from wetware.guest import host
+from wetware.guest.multiprocess.shared_values import read_at, write_at
 
-__all__ = ["dumps"]
+if TYPE_CHECKING:
+    from wetware.guest.multiprocess.contexts import OfferedDescriptor
+
+__all__ = ["Call", "Updates", "dumps", "updates_for"]
 
 _Names = dict[str, object]
 _Reduced = tuple[object, ...]
@@ -44,6 +56,13 @@ _MARKERS: Final = {
     id(value): name for name, value in vars(dataclasses).items() if type(value).__module__ == "dataclasses"
 }
 """The objects that `dataclasses` compares by identity."""
+_ABSENT: Final = object()
+_UPDATES: Final = "_wetware_updates"
+
+_received: Final[_Names] = {}
+"""In a child, the variables as its parent has sent them."""
+_update_file: Final[list[int]] = []
+"""In a pool's worker, the descriptor of `Updates`, and the number of bytes that it has applied."""
 
 
 def _names_in(code: types.CodeType) -> set[str]:
@@ -57,6 +76,10 @@ def _is_importable(value: type | types.FunctionType) -> bool:
         found = operator.attrgetter(value.__qualname__)(sys.modules[value.__module__])
         return found is value and value.__module__ != "__main__"
     return False
+
+
+def _is_definition(value: object) -> bool:
+    return isinstance(value, (type, types.FunctionType, _CACHED_FUNCTION)) and value.__module__ == "__main__"
 
 
 def _is_pickled_as_name_in_main(value: object) -> bool:
@@ -134,13 +157,19 @@ def _reduce_class(value: type) -> _Reduced:
 
 
 class _Pickler(ForkingPickler):
-    """Pickles definitions by value. `named` collects the names that the functions of `__main__` use."""
+    """Pickles definitions by value. `named` collects the names that the functions of `__main__` use.
 
-    def __init__(self, file: io.BytesIO) -> None:
+    The reader already has the definitions in `present`, which are pickled by name.
+    """
+
+    def __init__(self, file: io.BytesIO, present: _Names) -> None:
         super().__init__(file)
+        self._present = {id(value): name for name, value in present.items() if _is_definition(value)}
         self.named: set[str] = set()
 
     def reducer_override(self, value: object) -> _Reduced:  # type: ignore[override]  # it may have six items
+        if id(value) in self._present:
+            return getattr, (sys.modules["__main__"], self._present[id(value)])
         # Attributes are set in a second step, because they may refer back to the object.
         match value:
             case types.FunctionType() if not _is_importable(value):
@@ -151,10 +180,6 @@ class _Pickler(ForkingPickler):
                 with contextlib.suppress(ValueError):  # it is empty
                     return _new_cell, (), {"cell_contents": value.cell_contents}, None, None, _set_attributes
                 return _new_cell, ()
-            case GrantedObject():
-                raise TypeError(
-                    "a subprocess cannot call the host's functions: call them in the parent or a thread"
-                )
             case types.ModuleType() if sys.modules.get(value.__name__) is value:
                 return _import, (value.__name__,)
             case typing.TypeVar() | typing.ParamSpec() | typing.TypeVarTuple():
@@ -185,7 +210,7 @@ class _Pickler(ForkingPickler):
         return _new_function, parts, attributes, None, None, _set_attributes
 
 
-class _Call:
+class Call:
     """Unpickles as the result of a call."""
 
     def __init__(self, function: object, *given: object) -> None:
@@ -193,6 +218,10 @@ class _Call:
 
     def __reduce__(self) -> _Reduced:
         return self._reduced
+
+
+class _Identity(int):
+    """The `id` of a value that could not be copied. That may be the pool, which must not be kept alive."""
 
 
 class _LeftOut:
@@ -208,35 +237,139 @@ class _LeftOut:
         raise AttributeError(name) if name.startswith("_") else NameError(self._problem)
 
 
-def _names_used_by(value: object) -> set[str]:
-    (trial := _Pickler(io.BytesIO())).dump(value)
+def _names_used_by(value: object, present: _Names) -> set[str]:
+    (trial := _Pickler(io.BytesIO(), present)).dump(value)
     return trial.named
 
 
-def dumps(process: object) -> bytes:
-    """Pickle a process object, so that unpickling it also fills the reader's `__main__`."""
-    variables, copied = dict(vars(main := sys.modules["__main__"])), {}
-    named = _names_used_by(process) | {
-        name
-        for name, value in variables.items()
-        if isinstance(value, type | types.FunctionType | _CACHED_FUNCTION) and value.__module__ == "__main__"
-    }
-    while waiting := named & variables.keys():
+def _definitions(variables: _Names) -> set[str]:
+    return {name for name, value in variables.items() if _is_definition(value)}
+
+
+def _define(values: _Names) -> None:
+    """Set variables of `__main__`, except those that this process has assigned, as an initializer does."""
+    variables = vars(sys.modules["__main__"])
+    if not _received:  # the command that started this process has set some
+        _received.update(variables)
+    for name, value in values.items():
+        if variables.get(name, _ABSENT) is _received.get(name, _ABSENT):
+            variables[name] = _received[name] = value
+
+
+def _copy_of(named: set[str], variables: _Names, present: _Names) -> object:
+    """Return an object that unpickles into the reader's `__main__`.
+
+    `named` gains all names that it uses. In `variables`, each value that is left out becomes an `_Identity`.
+    """
+    remaining, copied = {name: variables[name] for name in variables.keys() - present.keys()}, {}
+    while waiting := named & remaining.keys():
         for name in waiting:
-            value = variables.pop(name)
+            value = remaining.pop(name)
             try:
-                named |= _names_used_by(value)
+                named |= _names_used_by(value, present)
                 copied[name] = value
             except Exception as error:  # noqa: BLE001 - `__reduce__` may raise anything
+                variables[name] = _Identity(id(value))
                 if callable(value) and not isinstance(value, type):
                     copied[name] = _LeftOut(f"{name!r} was not copied to this process: {error}")
     # `import a.b` binds only `a`.
-    packages = tuple(f"{each.__name__}." for each in copied.values() if isinstance(each, types.ModuleType))
+    packages = tuple(
+        f"{each.__name__}." for each in (copied | present).values() if isinstance(each, types.ModuleType)
+    )
     parts = [
         module
         for name, module in list(sys.modules.items())
         if name.startswith(packages) and name.rpartition(".")[2] in named
     ]
-    steps = parts, _Call(_set_attributes, main, copied), process
-    _Pickler(file := io.BytesIO()).dump(_Call(operator.getitem, steps, -1))
+    return parts, Call(_define, copied)
+
+
+def _last_of(*steps: object) -> Call:
+    return Call(operator.getitem, steps, -1)
+
+
+def dumps(process: object, updates: Updates | None) -> bytes:
+    """Pickle a process object, so that unpickling it also fills the reader's `__main__`."""
+    variables = dict(vars(sys.modules["__main__"]))
+    named = _names_used_by(process, {}) | _definitions(variables)
+    copy = _copy_of(named, variables, {})
+    subscription = None if updates is None else updates.subscription(named, variables)
+    _Pickler(file := io.BytesIO(), {}).dump(_last_of(copy, subscription, process))
     return file.getvalue()
+
+
+class Updates:
+    """The changes of `__main__` since a pool's first worker started, as pickles in a file that all can read.
+
+    They include new and replaced definitions, and the new variables that these name. As after `fork`, workers
+    miss an assignment to an existing variable, but only in the snippet that has started them.
+
+    Args:
+        queue: The queue from which the workers take their calls.
+    """
+
+    def __init__(self, queue: object) -> None:
+        self._lock = threading.Lock()
+        self._file = self._size = self._first_snippet = 0
+        self._named: set[str] = set()
+        self._sent: _Names = {}
+        vars(queue)[_UPDATES] = self
+
+    def subscription(self, named: set[str], variables: _Names) -> Call:
+        """Return an object that lets a new worker, which gets these variables, read the later updates."""
+        with self._lock:
+            if not self._file:
+                self._file, path = tempfile.mkstemp()
+                os.unlink(path)  # noqa: PTH108 - it is text
+                weakref.finalize(self, os.close, self._file).atexit = False
+                self._first_snippet, self._named = host.SNIPPET_NUMBER[0], named
+                self._sent = {name: variables[name] for name in named & variables.keys()}
+            return Call(_subscribe, DupFd(self._file), self._size)
+
+    def record(self) -> None:
+        """Append what has changed. Workers that import their main module get no updates."""
+        if not self._file:
+            return
+        with self._lock:
+            variables = dict(vars(sys.modules["__main__"]))
+            named, is_first = (
+                self._named | _definitions(variables),
+                host.SNIPPET_NUMBER[0] == self._first_snippet,
+            )
+            present = {
+                name: value
+                for name, value in self._sent.items()
+                if (now := variables.get(name, value)) is value
+                or (isinstance(value, _Identity) and value == id(now))
+                or (is_first and not _is_definition(now))
+            }
+            if (named & variables.keys()) <= present.keys():
+                return
+            _Pickler(file := io.BytesIO(), present).dump(_copy_of(named, variables, present))
+            write_at(self._file, self._size, file.getvalue())
+            self._size, self._named = self._size + file.tell(), named
+            self._sent = {name: variables[name] for name in named & variables.keys()} | present
+
+    def before(self, message: object) -> Call:
+        """Return an object that unpickles as `message`, after the worker has applied the updates so far."""
+        return _last_of(Call(_prepare_call, self._size), message)
+
+
+def updates_for(process: object) -> Updates | None:
+    """Return the updates for a process, if it is a pool's worker. Its first argument is then the queue."""
+    queue = next(iter(vars(process).get("_args", ())), None)
+    return vars(queue).get(_UPDATES) if isinstance(queue, Queue | SimpleQueue) else None
+
+
+def _subscribe(file: OfferedDescriptor, size: int) -> None:
+    _update_file[:] = file.detach(), size
+
+
+def _prepare_call(size: int) -> None:
+    if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.line_buffering:
+        sys.stdout.reconfigure(line_buffering=True)  # a pool may keep its workers, or kill them
+    if _update_file and _update_file[1] < size:
+        (file, start), _update_file[1] = _update_file, size
+        content = io.BytesIO(read_at(file, start, size - start))
+        while content.tell() < size - start:
+            pickle.load(content)  # noqa: S301 - from the parent

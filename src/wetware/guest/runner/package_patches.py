@@ -78,7 +78,7 @@ def _run_synchronously(module: ModuleType) -> None:
         *more: object,
         **options: object,
     ) -> Any:
-        if getattr(asyncio.get_running_loop(), "uses_threads", False):
+        if not getattr(asyncio.get_running_loop(), "calls_inline", False):
             return await in_thread(backend, func, args, *more, **options)
         return contextvars.copy_context().run(func, *args)
 
@@ -160,31 +160,9 @@ def _disable_fault_handler(module: ModuleType) -> None:
         vars(module).pop(f"pytest_{hook}", None)
 
 
-def _give_pool_workers_own_numpy_rngs(module: ModuleType) -> None:
-    """Give the workers of existing process pools their own generators of `numpy.random`."""
-    if (workers := sys.modules.get("wetware.guest.worker_state")) is not None:
-        workers.give_workers_own_numpy_rngs(module)
-
-
 def _disable_threadpoolctl_search(module: ModuleType) -> None:
     """Stop threadpoolctl from searching for native thread pools: there are none, and ctypes would fail."""
     module.ThreadpoolController._load_libraries = lambda _self: None  # noqa: SLF001 - it has no public switch
-
-
-def _pool_on_threads(module: ModuleType) -> None:
-    """Make `multiprocessing.Pool` run on threads."""
-    from wetware.guest.pools import patch_pool_to_use_threads
-
-    patch_pool_to_use_threads(module)
-
-
-def _executor_on_threads(module: ModuleType) -> None:
-    """Replace `ProcessPoolExecutor` with an executor that uses threads."""
-    from wetware.guest.pools import ProcessPoolExecutor
-
-    ProcessPoolExecutor.WITH_PROCESSES = module.ProcessPoolExecutor
-    ProcessPoolExecutor.BROKEN = module.BrokenProcessPool
-    vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
 
 
 def _patch_from(name: str, function: str) -> Callable[[ModuleType], None]:
@@ -312,8 +290,8 @@ STANDARD_LIBRARY_PATCHES: Final = {
     "multiprocessing.sharedctypes": _patch_from("shared_values", "patch_shared_types"),
     "multiprocessing.shared_memory": _patch_from("shared_blocks", "patch_shared_memory"),
     "multiprocessing.managers": _patch_from("shared_blocks", "patch_managers"),
-    "concurrent.futures.process": _executor_on_threads,
-    "multiprocessing.pool": _pool_on_threads,
+    "concurrent.futures.process": _patch_from("process_pools", "patch_executor"),
+    "multiprocessing.pool": _patch_from("process_pools", "patch_pool"),
 }
 """The patch for each module of the standard library, by name."""
 
@@ -330,7 +308,6 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "numpy": warn_of_32_bit_numpy,
     "numpy._core._ufunc_config": warn_of_error_modes,
     "numpy.linalg._linalg": patch_linalg_to_raise_errors,
-    "numpy.random": _give_pool_workers_own_numpy_rngs,
     "pip._internal.configuration": _hide_data_from_pip_settings,
     "plotly.io._renderers": _show_plotly,
     "rich.live": _patch_thread_to_run_when_joined("_RefreshThread"),

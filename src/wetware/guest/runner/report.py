@@ -38,6 +38,8 @@ _HIDDEN_FILES = (
         "wetware/spawn/calls/exports.py",
         "wetware/spawn/calls/proxy_method.py",
     ),
+    *(f"guest/multiprocess/{name}.py" for name in ("contexts", "launching", "process_pools")),
+    "wetware/base/wrapping.py",
     *("wetware/guest/script.py", "wetware/guest/wide_maxsize.py", "guest/runner/listings.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py", "guest/runner/package_patches.py"),
     *(

@@ -18,7 +18,7 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
-from wetware.guest.threads import has_other_threads
+from wetware.guest.threads import has_other_threads, process_pools
 from wetware.guest.turns.effects import TURN
 
 if TYPE_CHECKING:
@@ -200,6 +200,10 @@ class Leftovers:
                     found[ident] = f"a thread in {frame.f_code.co_qualname}"
                 elif frame.f_code.co_qualname == _POOL_WORKER and not frame.f_locals["self"].is_idle:
                     found.setdefault(ident, "a call in a pool")
+        if pools := process_pools():
+            for thread in threading.enumerate():
+                if (keeper := pools.pool_of(thread)) and keeper.has_calls():
+                    found.setdefault(keeper.threads()[0].ident, "a call in a pool")
         return found
 
     # --- class attributes

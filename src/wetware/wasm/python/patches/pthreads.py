@@ -27,7 +27,7 @@ from wetware.wasm.binary.cursor import Cursor
 from wetware.wasm.binary.merging import ExportReference, InputModule, UnmergeableError
 from wetware.wasm.binary.module import read_module
 from wetware.wasm.binary.types import FuncType
-from wetware.wasm.python.patches import contexts, deferred_close
+from wetware.wasm.python.patches import deferred_close
 from wetware.wasm.python.patches.libc_calls import MEMORY_CALL_IMPORT, SETTLE_EXPORT
 from wetware.wasm.python.patches.libc_corrections import INSTANCE_NETWORK_HANDLE_GLOBAL, LIBC_MODULE_NAMES
 from wetware.wasm.runtime.engine import wat_to_wasm
@@ -50,11 +50,9 @@ _GIL_STRUCT_BYTES: Final = 160
 _MAX_PTHREAD_KEYS: Final = 128
 _EAGAIN, _EDEADLK, _ETIMEDOUT = 6, 16, 73
 
-_FUNCTION, _ARGUMENT, _RESULT, _ENDED, _DETACHED, _STACK, _STACK_SIZE, _SHARED, _CONTEXT, _KEYS = range(
-    0, 40, 4
-)
+_FUNCTION, _ARGUMENT, _RESULT, _ENDED, _DETACHED, _STACK, _STACK_SIZE, _SHARED, _KEYS = range(0, 36, 4)
 """The offsets in a thread's record, whose address is its `pthread_t`."""
-_PAGES, _YIELD_FLAG, _MUTEX_WAITERS, _ACTIVE_CONTEXT, _DESCRIPTORS = range(0, 20, 4)
+_PAGES, _YIELD_FLAG, _MUTEX_WAITERS, _DESCRIPTORS = range(0, 16, 4)
 """The offsets in the record that all threads share."""
 _WAITERS, _CLOCK = 0, 4
 """The offsets in a condition variable. Its clock is 0 if it was initialized statically or at build time."""
@@ -144,7 +142,6 @@ def _thread_switching_wat(state_offset: int) -> str:
         (drop (memory.grow (i32.sub (local.get $pages) (memory.size)))))))
     (func $resume (param $state i32) (param $errno i32)
       (call $catch_up)
-      (call $activate_context)
       (i32.store (call $state_address) (local.get $state))
       (i32.store (call $__errno_location) (local.get $errno)))
 
@@ -163,7 +160,6 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
     )
     return f"""
     (func $release (param $thread i32)
-      (call $release_context (i32.load offset={_CONTEXT} (local.get $thread)))
       (call $free (i32.load offset={_STACK} (local.get $thread)))
       (call $free (local.get $thread)))
 
@@ -194,7 +190,6 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
       (i32.store offset={_FUNCTION} (local.get $thread) (local.get $function))
       (i32.store offset={_ARGUMENT} (local.get $thread) (local.get $argument))
       (i32.store offset={_SHARED} (local.get $thread) (global.get $shared))
-      (i32.store offset={_CONTEXT} (local.get $thread) (call $hold_context (global.get $context)))
       (if (i32.load offset={_STACK} (local.get $thread)) (then
         (i32.store (local.get $out) (local.get $thread))
         (if (call $spawn (local.get $thread) (table.size 0)
@@ -207,14 +202,12 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
     (func (export "run-thread") (param $thread i32)
       (global.set $self (local.get $thread))
       (global.set $shared (i32.load offset={_SHARED} (local.get $thread)))
-      (global.set $context (i32.load offset={_CONTEXT} (local.get $thread)))
       (global.set $stack (i32.add
         (i32.load offset={_STACK} (local.get $thread)) (i32.load offset={_STACK_SIZE} (local.get $thread))))
       (call $resume (i32.const 0) (i32.const 0))
       (i32.store offset={_RESULT} (local.get $thread) (call_indirect (param i32) (result i32)
         (i32.load offset={_ARGUMENT} (local.get $thread)) (i32.load offset={_FUNCTION} (local.get $thread))))
       (if (i32.ge_s (global.get $network) (i32.const 0)) (then (call $drop-handle (global.get $network))))
-      (drop (call $enter_context (i32.const 0)))  ;; its context may be freed, so it must not stay active
       ;; No thread runs between here and the return, so the stack can be freed while it is in use.
       (i32.store offset={_ENDED} (local.get $thread) (i32.const 1))
       (call $unpark (local.get $thread) (i32.const -1))
@@ -460,8 +453,6 @@ def add_pthreads_module(
         ) and index != sources["libc"]
         if module in LIBC_MODULE_NAMES and (replaced or name == _EXPORT_START_FUNCTION_NAME):
             return ExportReference(own, name)
-        if module == THREADS_INTERFACE and name in contexts.LINKED_FUNCTIONS:
-            return ExportReference(own, name)
         found = given(module, name)
         if found.part >= 0 or (module, name) == MEMORY_CALL_IMPORT:  # that call never switches threads
             return found
@@ -472,7 +463,6 @@ def add_pthreads_module(
     text = [
         _imports_wat(),
         deferred_close.imports_wat(),
-        contexts.IMPORTS,
         *(f'(import "host" "{n}" (func $host{n} {each.signature}))' for n, each in host.items()),
         *(
             f'(import "allocator" "{n}" (func $allocator{n} (param i32 i32 i32 i32) (result i32)))'
@@ -482,7 +472,6 @@ def add_pthreads_module(
         _thread_lifecycle_wat(gil),
         _synchronization_wat(gil),
         deferred_close.functions_wat(_DESCRIPTORS),
-        contexts.functions_wat(_ACTIVE_CONTEXT),
         *(_host_wrapper(number, function) for number, function in host.items()),
         *map(_allocator_wrapper, range(len(allocators))),
     ]
