@@ -101,7 +101,7 @@ PROGRAMS = {
     ),
     "trio anyio httpx": (
         """
-        import anyio, anyio.abc, httpx, trio
+        import anyio, anyio.abc, asyncio, httpx, trio
         from threading import get_ident
         async def answer(stream):
             async with stream:
@@ -116,8 +116,11 @@ PROGRAMS = {
                     await anyio.sleep_forever()
                 tasks.cancel_scope.cancel()
             assert (await anyio.run_process(["python", "-c", "print(1)"])).stdout == b"1\\n"
-            assert await anyio.to_thread.run_sync(get_ident) != get_ident()
             return await anyio.to_thread.run_sync(int, text)
+        async def stays_inline():
+            assert await asyncio.to_thread(get_ident) != get_ident()
+            assert await anyio.to_thread.run_sync(get_ident) == get_ident()
+        asyncio.run(stays_inline())
         print(trio.run(main), anyio.run(main, backend="asyncio"))
         """,
         "7 7",

@@ -6,6 +6,7 @@ from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.errors import LocalError
+from wetware.wasm.python import data_package
 
 pytestmark = [*PYTHON_GUESTS, OTHER_MODE_NIGHTLY, pytest.mark.slow]
 
@@ -16,6 +17,9 @@ base = calls = 0
 def set_up(value):
     global base
     base = value
+def is_open(number):
+    try: return bool(os.fstat(number))
+    except OSError: return False
 def count():
     global calls
     calls += 1
@@ -60,41 +64,89 @@ found, os.getcwd(), "current" in globals(), base"""
     assert (result.stdout, result.stderr) == ("tea\ntea\n", "")
 
 
+@ISOLATED_TOO
 @KINDS
-async def test_workers_get_later_definitions_and_keep_their_own_variables(node, prelude):
+async def test_kept_pool_restarts_only_if_its_copy_of_the_main_module_is_outdated(node, prelude):
     first = f"""{prelude}
-class Point: pass
-i = 2
-def scale(number): return i * number
-{START}
-i = 3
-def late(): return scale(5)
-begin(late)()"""
+i, table = 2, {{"add": 0}}
+def scale(number): return i * number + table["add"]
+from random import choice
+def later(): return math.floor(choice([absent]))
+{START}"""
+    steps = {
+        "other = 1\ndef unused(): pass\nbegin(count)()": 102,
+        "i = 3\nbegin(scale, 5)(), begin(count)()": (15, 101),
+        "table['add'] = 1\nbegin(scale, 5)()": 16,
+        "import math\nabsent = 1.5\nbegin(later)()": 1,
+        "begin(count)()\ndef scale(number): return -number * i\nbegin(scale, 5)()": -15,
+        "class Point: pass\ndef new(): return Point()\ntype(begin(new)()) is Point": True,
+        "class Line: pass\nbegin(isinstance, Line(), Line)()": True,
+        "begin(count)()": 101,
+        "choice([1, 2])\nbegin(count)()": 102,
+    }
     async with node.interpreter() as python:
-        assert await value_of(python, first) == 10  # as after `fork`
-        assert await value_of(python, "[begin(scale, 5)() for i in [4]]") == [15]
-        assert await value_of(python, "def scale(number): return -number\nbegin(late)()") == -5
-        source = "origin = Point()\ndef get(): return origin\ntype(begin(get)()) is Point"
-        assert await value_of(python, source) is True
-        assert await value_of(python, "base = calls = 7\nbegin(count)()") == 102
+        await value_of(python, first)
+        assert {source: await value_of(python, source) for source in steps} == steps
+        result = await python.run("i = (each for each in [])\nbegin(scale, 5)()")
+        assert result.error.name == "NameError"
+
+
+@KINDS
+async def test_busy_pool_refuses_a_call_instead_of_running_an_old_definition(node, prelude):
+    async with node.interpreter() as python:
+        await value_of(python, f"{prelude}pool = new_pool(2)\nget = begin(time.sleep, 900)")
+        assert await value_of(python, "begin(count)()") == 101
+        result = await python.run("def count(): return 0\nbegin(count)()")
+        assert "'count' has changed since this pool's workers started" in result.error.message
+
+
+@ISOLATED_TOO
+@pytest.mark.parametrize(
+    "pool",
+    [
+        "multiprocessing.Pool(2, maxtasksperchild=2)",
+        "ProcessPoolExecutor(3)",
+        "ProcessPoolExecutor(1, **two)",
+    ],
+)
+async def test_workers_that_start_later_get_the_same_variables(node, pool):
+    source = f"""{COMMON}
+k, seen, two = 1, [], {{"max_tasks_per_child": 2}}
+shared = multiprocessing.Value("i")
+def get(_):
+    with shared: shared.value += 1
+    return k, len(seen)
+seen.append(0)
+with {pool} as pool:
+    found = list(pool.map(get, [0]))
+    k = 2
+    seen.append(0)
+    found += pool.map(get, range(6), chunksize=1)
+found, shared.value"""
+    assert await value_of(node, source) == ([(1, 1)] * 7, 7)
 
 
 @ISOLATED_TOO
 @KINDS
-async def test_save_keeps_the_workers_of_an_idle_pool_and_a_fork_starts_its_own(node, prelude):
+async def test_save_stops_the_workers_of_an_idle_pool_and_they_restart_on_demand(node, prelude):
+    log = "def log(): global file; (file := open('/tmp/log', 'w')).write('tea')\nbegin(log)()"
     async with node.interpreter() as python:
-        assert await value_of(python, prelude + START) == 101
-        for expected in 102, 103:
+        await value_of(python, f"{prelude}{START}\n{log}")
+        await python.save()
+        assert await value_of(python, "multiprocessing.active_children()") == []
+        assert await value_of(python, "with open('/tmp/log') as f: text = f.read()\ntext") == "tea"
+        descriptors = set()
+        for _ in range(5):
+            assert await value_of(python, "begin(count)(), begin(count)()") == (101, 102)
             await python.save()
             await python.save()
-            assert await value_of(python, "begin(count)()") == expected
+            descriptors.add(await value_of(python, "gc.collect(); sum(map(is_open, range(200)))"))
+        assert len(descriptors) == 1
         (fork,) = await python.fork()
         assert await value_of(python, "finish(); multiprocessing.active_children()") == []
     async with fork:
         saved = await fork.save()
         assert (await value_of(fork, "begin(count)()"), fork.notice) == (101, "")
-        await fork.save()
-        assert await value_of(fork, "begin(count)()") == 102
     async with node.interpreter(start=saved) as resumed:
         assert await value_of(resumed, "finish(); multiprocessing.active_children()") == []
 
@@ -105,8 +157,9 @@ async def test_workers_end_with_their_pool_after_a_save(node, prelude, end):
     async with node.interpreter() as python:
         await value_of(python, prelude + START)
         await python.save()
-        result = await python.run(f"{end}\nmultiprocessing.active_children()")
-        assert (result.value == [] or result.reason.code == 7, result.stderr) == (True, "")
+        await value_of(python, "begin(count)()")
+        result = await python.run(f"{end}\nwhile multiprocessing.active_children(): time.sleep(0.01)")
+        assert (result.ok or result.reason.code == 7, result.stderr) == (True, "")
 
 
 @pytest.mark.parametrize(
@@ -196,13 +249,59 @@ import asyncio
 from wetware.guest import granted
 def work():
     return asyncio.run(granted("search")("tea"))
-{guard}
+def main():
+    global calls, pool
+    calls = 10
     with new_pool() as pool:
         print(begin(count)(), flush=True)
         begin(work)()
+print("once, as", "__main__", flush=True)
+{guard}
+    main()
 """)
     result = await node.run(program, capabilities={"search": lambda text: text})
-    assert (result.stdout, "use a ThreadPoolExecutor" in result.stderr) == ("101\n", True), result.stderr
+    assert result.stdout == "once, as __main__\n111\n", result.stderr
+    assert "use a ThreadPoolExecutor" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("command", "start"),
+    [
+        (["-m", "package.program"], "main()"),
+        (["package/program.py"], "if __name__ == '__main__': multiprocessing.Process(target=main).start()"),
+    ],
+    ids=["module without a guard", "in a child"],
+)
+async def test_command_uses_a_pool(node, command, start):
+    program = f"""{POOL}
+def work():
+    if __package__:
+        from . import sibling
+    return count()
+def main():
+    global pool
+    with new_pool() as pool:
+        print(begin(work)())
+{start}"""
+    source = f"""
+import os, pathlib, subprocess
+os.mkdir("/tmp/package"), os.chdir("/tmp"), pathlib.Path("package/sibling.py").touch()
+pathlib.Path("package/program.py").write_text({program!r})
+subprocess.check_output(["python", *{command}], text=True)"""
+    assert await value_of(node, source) == "101\n"
+
+
+async def test_web_application_uses_a_pool(node, tmp_path):
+    (program := tmp_path / "program.py").write_text(f"""__name__ = "__mp_main__"  # as under `ww serve`
+import sys
+sys.modules[__name__] = sys.modules["__main__"]
+{POOL}
+class Point: pass
+with new_pool() as pool:
+    print(begin(count)(), type(begin(Point)()) is Point)
+""")
+    result = await node.run(program)
+    assert result.stdout == "101 True\n", result.stderr
 
 
 class Squarer:
@@ -222,11 +321,48 @@ async def test_actor_uses_a_pool(node):
         assert await actor.squares([2, 3]) == [4, 9]
 
 
-async def test_worker_is_set_up_again_after_its_maximum_of_tasks(node):
+@pytest.mark.parametrize(
+    "pool",
+    ["multiprocessing.Pool(1, set_up, [100], 2)", "ProcessPoolExecutor(1, None, set_up, [100], **two)"],
+)
+async def test_worker_is_set_up_again_after_its_maximum_of_tasks(node, pool):
     source = f"""{COMMON}
+two = {{"max_tasks_per_child": 2}}
 def draw(_):
     return count()
-with multiprocessing.Pool(1, set_up, [100], maxtasksperchild=2) as pool:
-    found = pool.map(draw, range(5), 1)
+with {pool} as pool:
+    found = list(pool.map(draw, range(5), chunksize=1))
 found"""
     assert await value_of(node, source) == [101, 102, 101, 102, 101]
+
+
+NEEDS_DATA = pytest.mark.skipif(
+    data_package.package_directory() is None, reason="wetware-data is not installed: python3 make.py data"
+)
+
+
+@pytest.mark.search
+@pytest.mark.timeout(3600)
+@KINDS
+@pytest.mark.parametrize(
+    ("module", "packages"),
+    [("random", []), pytest.param("numpy.random", ["numpy"], marks=[NEEDS_DATA, pytest.mark.nightly])],
+)
+async def test_each_worker_has_its_own_random_state(node, prelude, module, packages):
+    source = f"""{prelude}
+import {module} as generator
+from {module} import random as uniform
+step = multiprocessing.Barrier(3)  # makes the three workers take turns
+def draws(seed):
+    if seed is not None:
+        generator.seed(seed)
+    return [(uniform(), generator.random(), step.wait())[:2] for _ in range(3)]
+generator.seed(3)
+with new_pool(3) as pool:
+    unseeded = [get() for get in [begin(draws, None) for _ in range(3)]]
+    seeded = [get() for get in [begin(draws, seed) for seed in range(3)]]
+step = multiprocessing.Barrier(1)
+seeded.append(draws(None))
+len({{each[0] for each in unseeded}}), seeded == [draws(seed) for seed in range(4)]"""
+    result = await node.run(source, packages=packages)
+    assert result.value == (3, True), result.stderr

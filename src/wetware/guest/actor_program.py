@@ -19,7 +19,6 @@ from wetware.base.typed_values.calls import RUNS_PLAIN
 from wetware.guest import unstarted
 from wetware.guest.actor_stop import StopGate
 from wetware.guest.failed_tasks import watch_tasks
-from wetware.guest.host import IN_SUBPROCESS
 from wetware.guest.runner.ending import exit_code, flush_files
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
@@ -152,8 +151,6 @@ async def serve() -> None:
 
 def main() -> None:
     """Serve the actor until its process is killed, or its creator stops it."""
-    if IN_SUBPROCESS:  # a child of `multiprocessing` imports the main module
-        return
     IN_ACTOR[0] = True
     unstarted.ignore()
     THIS_ACTOR.exit = _exit_from_method

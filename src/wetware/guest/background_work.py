@@ -138,8 +138,6 @@ def end_all() -> str:
     with contextlib.suppress(OSError, AttributeError):  # there are none, or format 5 has no `kill`
         os.kill(-1, _SIGKILL)
         running.insert(0, "all subprocesses")
-    if pools:
-        pools.forget_workers()
     for child in children:  # a resumed process would find no such child, and report success
         child.returncode = -_SIGKILL
     return ", ".join(running)

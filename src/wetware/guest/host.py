@@ -100,6 +100,7 @@ __all__ = [
     "FILES_ACCESSED_FLAG",
     "FILES_OPEN_FLAG",
     "IN_SUBPROCESS",
+    "IN_SUBPROCESS_MESSAGE",
     "READABLE",
     "REQUESTS_READABLE",
     "REQUESTS_WRITABLE",
@@ -176,6 +177,7 @@ FILES_OPEN_FLAG: Final = 2
 
 IN_SUBPROCESS: Final[list[int]] = []
 """Holds the pid if this interpreter is the `python` command."""
+IN_SUBPROCESS_MESSAGE: Final = "a subprocess cannot call the host's function {}: use a ThreadPoolExecutor"
 SNIPPET_NUMBER: Final = [0]
 """How many snippets this interpreter has started."""
 

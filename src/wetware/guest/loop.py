@@ -21,6 +21,7 @@ Invariants:
 
 from __future__ import annotations
 
+import _thread
 import asyncio
 import os
 import signal
@@ -365,16 +366,21 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return socket.getaddrinfo(host, port, *(options.get(name, 0) for name in _LOOKUP_OPTIONS))
 
     @property
-    def calls_inline(self) -> bool:
-        """Whether the default executor's calls run on the loop's own thread, as in a durable function.
+    def uses_threads(self) -> bool:
+        """Whether anyio's blocking calls, and those of a durable function, run in threads.
 
-        Such a call would deadlock if it waited for a thread that needs the loop, so there must be none.
+        Running such calls synchronously is faster, and keeps the session saveable. However, a synchronous
+        call would deadlock if it waited for a thread that needs the event loop. A subprocess is never saved,
+        and runs code that was written for Linux. The executor that asyncio creates itself does not count.
         """
-        return self.is_durable and self._default_executor is None and not threads.has_other_threads()
+        executor = self._default_executor
+        if host.IN_SUBPROCESS or (executor and executor._thread_name_prefix != "asyncio"):  # noqa: SLF001 - its only mark
+            return True
+        return _thread._count() > len(getattr(executor, "_threads", ()))  # noqa: SLF001 - it counts all threads
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
-        """Run the function in the executor, or at once if that is None and `calls_inline` is true."""
-        if executor is not None or not self.calls_inline:
+        """Run the function in the executor. A durable function's default is to call it synchronously."""
+        if executor is not None or not self.is_durable or self.uses_threads:
             return super().run_in_executor(executor, func, *args)
         answer = self.create_future()
         try:

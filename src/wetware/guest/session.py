@@ -36,13 +36,8 @@ from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.capnp.values import KeptStruct
 from wetware.errors import LocalError, WetwareError
 from wetware.guest.direct_calls import fail_open_calls
-from wetware.guest.host import IN_SUBPROCESS, require_sandbox
-from wetware.guest.host_objects import (
-    GRANTED_HOOKS,
-    IN_SUBPROCESS_MESSAGE,
-    GrantedObject,
-    resolve_granted_object,
-)
+from wetware.guest.host import IN_SUBPROCESS, IN_SUBPROCESS_MESSAGE, require_sandbox
+from wetware.guest.host_objects import GRANTED_HOOKS, GrantedObject, resolve_granted_object
 from wetware.guest.link import HOST_CONNECTION_OPTIONS, GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process

@@ -462,8 +462,6 @@ class SnippetRunner:
         """Initialize a process that was resumed from a snapshot, using its first request."""
         snapshot_resources.restore_resources(self._loop)
         background_work.after_resume()
-        if pools := threads.process_pools():
-            pools.forget_workers()
         self._interruption.install()
         self._detach_stdin()
         self._meet_host(first)

@@ -57,7 +57,6 @@ class Operation(IntEnum):
     RELEASE = 16  # number
     PASS_PORT = 17  # `PASSED_PORT`; the next child's descriptor
     JOIN_PORT = 18  # an inherited descriptor, whose port the next `bind` shares
-    LEAVE_OUT = 19  # pid, whether a snapshot may omit that subprocess
 
 
 def is_shared_offset(offset: int) -> bool:

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import sys
-from multiprocessing import context, popen_spawn_posix, reduction, spawn, util
-from typing import TYPE_CHECKING, Final
+from multiprocessing import context, parent_process, popen_spawn_posix, reduction, spawn, util
+from typing import TYPE_CHECKING
 
 from wetware.guest.multiprocess import main_module
 from wetware.guest.processes import import_order, spawning
@@ -18,14 +17,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Launch"]
 
-_GUARD: Final = re.compile(rb"""["']__main__["']|__import__\("wetware\.guest\.""")
-
-
-def _has_guard(script: str) -> bool:
-    """Return whether the main script expects to be imported, as those of actors and applications do."""
-    with open(script, "rb") as file:  # noqa: PTH123 - it is text
-        return sys.modules["__main__"].__name__ != "__main__" or bool(_GUARD.search(file.read()))
-
 
 class Launch(popen_spawn_posix.Popen):
     """A running process. `method` is its start method."""
@@ -34,17 +25,16 @@ class Launch(popen_spawn_posix.Popen):
 
     def __init__(self, process: BaseProcess, method: str) -> None:
         self._forks = method == "fork"
-        self._updates = main_module.updates_for(process)
+        queue = next(iter(vars(process).get("_args", ())), None)  # the first argument of a pool's worker
+        self._copy: main_module.PoolCopy | None = getattr(queue, "__dict__", {}).get("wetware_copy")
         try:
             super().__init__(process)
         except OSError as error:
-            if self._updates is not None and (hint := vars(error).get("spawn_hint")):
-                vars(error)["spawn_hint"] = (
-                    f"{hint}; a process pool needs subprocesses, unlike a ThreadPoolExecutor"
-                )
-                error.filename = sys.executable
+            if self._copy and (hint := vars(error).get("spawn_hint")):
+                remedy = "a process pool needs subprocesses, unlike a ThreadPoolExecutor"
+                vars(error)["spawn_hint"], error.filename = f"{hint}; {remedy}", sys.executable
             raise
-        if self._updates is not None:  # the worker belongs to its pool, and outlives an interrupted snippet
+        if self._copy:  # the worker belongs to its pool, and outlives an interrupted snippet
             with contextlib.suppress(ValueError):
                 spawning.STARTED.remove(self.pid)
 
@@ -53,15 +43,17 @@ class Launch(popen_spawn_posix.Popen):
         path, dumps = settings.get("init_main_from_path", ""), reduction.ForkingPickler.dumps
         # A snippet cannot be imported again, and a program that expects `fork` may have no `__main__` guard.
         is_script = os.path.isfile(path) and not is_data_only(path)  # noqa: PTH113 - it is text
-        if is_script and self._updates is not None:  # a pool would restart the failing workers for ever
-            is_script = _has_guard(path)
         copies_main = self._forks or not ("init_main_from_name" in settings or is_script)
-        if copies_main:
+        # The functions of a child that has imported the script do not use the variables of its `__main__`.
+        is_imported = parent_process() and sys.modules["__main__"].__name__ == "__mp_main__"
+        copy = None if is_imported else self._copy
+        if copies_main or copy:
             settings = {key: value for key, value in settings.items() if not key.startswith("init_main")}
         context.set_spawning_popen(self)
         try:
-            content = main_module.dumps(process, self._updates) if copies_main else dumps(process)
-            return b"".join((dumps(settings), content))
+            if copy:
+                return b"".join((dumps(settings), copy.dumps(process, self._fds)))
+            return b"".join((dumps(settings), (main_module.dumps if copies_main else dumps)(process)))
         finally:
             context.set_spawning_popen(None)
 
@@ -70,8 +62,8 @@ class Launch(popen_spawn_posix.Popen):
         (self.sentinel, alive), (source, sink) = os.pipe(), os.pipe()
         self.finalizer = util.Finalize(self, vars(util)["close_fds"], (self.sentinel, sink))
         code = (
-            "import os, sys, multiprocessing.spawn as s, wetware.guest.processes.import_order as i; "
-            f"i.forget({import_order.FORGOTTEN!r}); sys.exit(s._main({source}, os.dup({source})))"
+            "import os, sys, multiprocessing.spawn as _s, wetware.guest.processes.import_order as _i; "
+            f"_i.forget({import_order.FORGOTTEN!r}); sys.exit(_s._main({source}, os.dup({source})))"
         )
         flags = [*vars(util)["_args_from_interpreter_flags"](), *import_order.options_for_child()]
         try:

@@ -3,8 +3,6 @@
 The child gets the module's functions and classes, and the variables that their code names. Later messages
 refer to them by name. A variable that cannot be pickled is left out, and using it raises a `NameError`.
 If it is a function, such as one of the host, that error gives the reason.
-
-A pool's workers also get later definitions (`Updates`), because a snippet cannot make them before the pool.
 """
 
 from __future__ import annotations
@@ -18,29 +16,21 @@ import importlib
 import io
 import marshal
 import operator
-import os
 import pickle
 import sys
-import tempfile
-import threading
 import types
 import typing
-import weakref
-from multiprocessing.queues import Queue, SimpleQueue
-from multiprocessing.reduction import DupFd, ForkingPickler
-from typing import TYPE_CHECKING, Final, NoReturn
+from multiprocessing.context import get_spawning_popen, set_spawning_popen
+from multiprocessing.reduction import ForkingPickler
+from typing import Final, NoReturn
 
-from wetware.guest import host
-from wetware.guest.multiprocess.shared_values import read_at, write_at
-
-if TYPE_CHECKING:
-    from wetware.guest.multiprocess.contexts import OfferedDescriptor
-
-__all__ = ["Call", "Updates", "dumps", "updates_for"]
+__all__ = ["Call", "PoolCopy", "dumps"]
 
 _Names = dict[str, object]
 _Reduced = tuple[object, ...]
 
+_MAIN_NAMES: Final = ("__main__", "__mp_main__")
+"""A web application has the second."""
 _GENERATED_ATTRIBUTES: Final = frozenset({"_abc_impl", "__annotate_func__", "__annotations_cache__"})
 _FUNCTION_ATTRIBUTES: Final = (
     "__name__",
@@ -56,13 +46,7 @@ _MARKERS: Final = {
     id(value): name for name, value in vars(dataclasses).items() if type(value).__module__ == "dataclasses"
 }
 """The objects that `dataclasses` compares by identity."""
-_ABSENT: Final = object()
-_UPDATES: Final = "_wetware_updates"
-
-_received: Final[_Names] = {}
-"""In a child, the variables as its parent has sent them."""
-_update_file: Final[list[int]] = []
-"""In a pool's worker, the descriptor of `Updates`, and the number of bytes that it has applied."""
+_GENERATORS: Final = ("random", "_inst"), ("numpy.random.mtrand", "_rand")
 
 
 def _names_in(code: types.CodeType) -> set[str]:
@@ -74,18 +58,14 @@ def _names_in(code: types.CodeType) -> set[str]:
 def _is_importable(value: type | types.FunctionType) -> bool:
     with contextlib.suppress(AttributeError, KeyError):
         found = operator.attrgetter(value.__qualname__)(sys.modules[value.__module__])
-        return found is value and value.__module__ != "__main__"
+        return found is value and value.__module__ not in _MAIN_NAMES
     return False
-
-
-def _is_definition(value: object) -> bool:
-    return isinstance(value, (type, types.FunctionType, _CACHED_FUNCTION)) and value.__module__ == "__main__"
 
 
 def _is_pickled_as_name_in_main(value: object) -> bool:
     return (
-        type(value).__module__ != "__main__"
-        and getattr(value, "__module__", "") == "__main__"
+        type(value).__module__ not in _MAIN_NAMES
+        and getattr(value, "__module__", "") in _MAIN_NAMES
         and isinstance(value.__reduce_ex__(4), str)
     )
 
@@ -147,7 +127,7 @@ def _reduce_class(value: type) -> _Reduced:
         body |= {name: member.value for name, member in vars(value)["_member_map_"].items()}
         members = {name: dict(vars(member)) for name, member in vars(value)["_member_map_"].items()}
         rest = {name: each for name, each in rest.items() if isinstance(each, _METHOD_TYPES)}
-    elif type(value) not in (type, abc.ABCMeta) and type(value).__module__ != "__main__":
+    elif type(value) not in (type, abc.ABCMeta) and type(value).__module__ not in _MAIN_NAMES:
         # A package's metaclass would build another class from an empty body.
         raise TypeError(f"cannot copy the class {value.__name__} to another process: define it in a module")
     if "__orig_bases__" in rest:  # `Generic` looks for it when the class is created
@@ -156,32 +136,34 @@ def _reduce_class(value: type) -> _Reduced:
     return _new_class, parts, (rest, members), None, None, _fill_class
 
 
+def _reduce_by_name(value: object) -> _Reduced:
+    """Keep the child's own modules, and its generator behind a name such as `from random import choice`."""
+    if isinstance(value, types.ModuleType) and sys.modules.get(value.__name__) is value:
+        return _import, (value.__name__,)
+    for module, name in _GENERATORS:
+        if getattr(sys.modules.get(module), name, None) is value:
+            return getattr, (sys.modules[module], name)
+    return (getattr, (dataclasses, _MARKERS[id(value)])) if id(value) in _MARKERS else NotImplemented
+
+
 class _Pickler(ForkingPickler):
-    """Pickles definitions by value. `named` collects the names that the functions of `__main__` use.
+    """Pickles definitions by value. `named` collects the names that the functions of `__main__` use."""
 
-    The reader already has the definitions in `present`, which are pickled by name.
-    """
-
-    def __init__(self, file: io.BytesIO, present: _Names) -> None:
+    def __init__(self, file: io.BytesIO) -> None:
         super().__init__(file)
-        self._present = {id(value): name for name, value in present.items() if _is_definition(value)}
         self.named: set[str] = set()
 
     def reducer_override(self, value: object) -> _Reduced:  # type: ignore[override]  # it may have six items
-        if id(value) in self._present:
-            return getattr, (sys.modules["__main__"], self._present[id(value)])
         # Attributes are set in a second step, because they may refer back to the object.
         match value:
             case types.FunctionType() if not _is_importable(value):
                 return self._reduce_function(value)
-            case type() if value.__module__ == "__main__" or "<locals>" in value.__qualname__:
+            case type() if value.__module__ in _MAIN_NAMES or "<locals>" in value.__qualname__:
                 return _reduce_class(value)
             case types.CellType():
                 with contextlib.suppress(ValueError):  # it is empty
                     return _new_cell, (), {"cell_contents": value.cell_contents}, None, None, _set_attributes
                 return _new_cell, ()
-            case types.ModuleType() if sys.modules.get(value.__name__) is value:
-                return _import, (value.__name__,)
             case typing.TypeVar() | typing.ParamSpec() | typing.TypeVarTuple():
                 return type(value), (value.__name__,)
             case typing.NewType():
@@ -192,11 +174,11 @@ class _Pickler(ForkingPickler):
                 return property, (value.fget, value.fset, value.fdel)
             case classmethod() | staticmethod():
                 return type(value), (value.__func__,)
-        if isinstance(value, _CACHED_FUNCTION) and value.__module__ == "__main__":
+        if isinstance(value, _CACHED_FUNCTION) and value.__module__ in _MAIN_NAMES:
             return _new_cache, (value.__wrapped__, *value.cache_parameters().values())
         if _is_pickled_as_name_in_main(value):  # the child would look for it before it is there
             raise TypeError(f"cannot copy {value!r} to another process: define it in a module")
-        return (getattr, (dataclasses, _MARKERS[id(value)])) if id(value) in _MARKERS else NotImplemented
+        return _reduce_by_name(value)
 
     def _reduce_function(self, value: types.FunctionType) -> _Reduced:
         names, variables = _names_in(value.__code__), value.__globals__
@@ -220,10 +202,6 @@ class Call:
         return self._reduced
 
 
-class _Identity(int):
-    """The `id` of a value that could not be copied. That may be the pool, which must not be kept alive."""
-
-
 class _LeftOut:
     """Stands for a callable or a module that could not be copied."""
 
@@ -237,139 +215,107 @@ class _LeftOut:
         raise AttributeError(name) if name.startswith("_") else NameError(self._problem)
 
 
-def _names_used_by(value: object, present: _Names) -> set[str]:
-    (trial := _Pickler(io.BytesIO(), present)).dump(value)
+def _names_used_by(value: object) -> set[str]:
+    (trial := _Pickler(io.BytesIO())).dump(value)
     return trial.named
 
 
-def _definitions(variables: _Names) -> set[str]:
-    return {name for name, value in variables.items() if _is_definition(value)}
+def _is_definition(value: object) -> bool:
+    return isinstance(value, (type, types.FunctionType, _CACHED_FUNCTION)) and value.__module__ in _MAIN_NAMES
 
 
-def _define(values: _Names) -> None:
-    """Set variables of `__main__`, except those that this process has assigned, as an initializer does."""
-    variables = vars(sys.modules["__main__"])
-    if not _received:  # the command that started this process has set some
-        _received.update(variables)
-    for name, value in values.items():
-        if variables.get(name, _ABSENT) is _received.get(name, _ABSENT):
-            variables[name] = _received[name] = value
-
-
-def _copy_of(named: set[str], variables: _Names, present: _Names) -> object:
-    """Return an object that unpickles into the reader's `__main__`.
-
-    `named` gains all names that it uses. In `variables`, each value that is left out becomes an `_Identity`.
-    """
-    remaining, copied = {name: variables[name] for name in variables.keys() - present.keys()}, {}
-    while waiting := named & remaining.keys():
+def _copy(message: object) -> tuple[bytes, set[str], _Names]:
+    """Pickle a message with `__main__`. Also return the names that it uses, and the copied variables."""
+    variables, copied = dict(vars(main := sys.modules["__main__"])), {}
+    named = _names_used_by(message) | {name for name, value in variables.items() if _is_definition(value)}
+    named.add("__package__")  # for relative imports
+    while waiting := named & variables.keys():
         for name in waiting:
-            value = remaining.pop(name)
+            value = variables.pop(name)
             try:
-                named |= _names_used_by(value, present)
+                named |= _names_used_by(value)
                 copied[name] = value
             except Exception as error:  # noqa: BLE001 - `__reduce__` may raise anything
-                variables[name] = _Identity(id(value))
                 if callable(value) and not isinstance(value, type):
                     copied[name] = _LeftOut(f"{name!r} was not copied to this process: {error}")
     # `import a.b` binds only `a`.
-    packages = tuple(
-        f"{each.__name__}." for each in (copied | present).values() if isinstance(each, types.ModuleType)
-    )
+    packages = tuple(f"{each.__name__}." for each in copied.values() if isinstance(each, types.ModuleType))
     parts = [
         module
         for name, module in list(sys.modules.items())
         if name.startswith(packages) and name.rpartition(".")[2] in named
     ]
-    return parts, Call(_define, copied)
+    steps = parts, Call(_set_attributes, main, copied), message
+    _Pickler(file := io.BytesIO()).dump(Call(operator.getitem, steps, -1))
+    return file.getvalue(), named, {name: each for name, each in copied.items() if type(each) is not _LeftOut}
 
 
-def _last_of(*steps: object) -> Call:
-    return Call(operator.getitem, steps, -1)
-
-
-def dumps(process: object, updates: Updates | None) -> bytes:
+def dumps(process: object) -> bytes:
     """Pickle a process object, so that unpickling it also fills the reader's `__main__`."""
-    variables = dict(vars(sys.modules["__main__"]))
-    named = _names_used_by(process, {}) | _definitions(variables)
-    copy = _copy_of(named, variables, {})
-    subscription = None if updates is None else updates.subscription(named, variables)
-    _Pickler(file := io.BytesIO(), {}).dump(_last_of(copy, subscription, process))
-    return file.getvalue()
+    return _copy(process)[0]
 
 
-class Updates:
-    """The changes of `__main__` since a pool's first worker started, as pickles in a file that all can read.
+class _Survey(pickle.Pickler):
+    """Finds the `hash` of a value's pickle, or None, and the `definitions` of `__main__` that it mentions."""
 
-    They include new and replaced definitions, and the new variables that these name. As after `fork`, workers
-    miss an assignment to an existing variable, but only in the snippet that has started them.
+    def __init__(self, value: object) -> None:
+        super().__init__(file := io.BytesIO())
+        self.hash: int | None = None
+        self.definitions: set[str] = set()
+        launch = get_spawning_popen()
+        set_spawning_popen(None)  # or a lock could be pickled at the start, but not later
+        with contextlib.suppress(Exception):  # `__reduce__` may raise anything
+            self.dump(value)
+            self.hash = hash(file.getvalue())
+        set_spawning_popen(launch)
 
-    Args:
-        queue: The queue from which the workers take their calls.
-    """
-
-    def __init__(self, queue: object) -> None:
-        self._lock = threading.Lock()
-        self._file = self._size = self._first_snippet = 0
-        self._named: set[str] = set()
-        self._sent: _Names = {}
-        vars(queue)[_UPDATES] = self
-
-    def subscription(self, named: set[str], variables: _Names) -> Call:
-        """Return an object that lets a new worker, which gets these variables, read the later updates."""
-        with self._lock:
-            if not self._file:
-                self._file, path = tempfile.mkstemp()
-                os.unlink(path)  # noqa: PTH108 - it is text
-                weakref.finalize(self, os.close, self._file).atexit = False
-                self._first_snippet, self._named = host.SNIPPET_NUMBER[0], named
-                self._sent = {name: variables[name] for name in named & variables.keys()}
-            return Call(_subscribe, DupFd(self._file), self._size)
-
-    def record(self) -> None:
-        """Append what has changed. Workers that import their main module get no updates."""
-        if not self._file:
-            return
-        with self._lock:
-            variables = dict(vars(sys.modules["__main__"]))
-            named, is_first = (
-                self._named | _definitions(variables),
-                host.SNIPPET_NUMBER[0] == self._first_snippet,
-            )
-            present = {
-                name: value
-                for name, value in self._sent.items()
-                if (now := variables.get(name, value)) is value
-                or (isinstance(value, _Identity) and value == id(now))
-                or (is_first and not _is_definition(now))
-            }
-            if (named & variables.keys()) <= present.keys():
-                return
-            _Pickler(file := io.BytesIO(), present).dump(_copy_of(named, variables, present))
-            write_at(self._file, self._size, file.getvalue())
-            self._size, self._named = self._size + file.tell(), named
-            self._sent = {name: variables[name] for name in named & variables.keys()} | present
-
-    def before(self, message: object) -> Call:
-        """Return an object that unpickles as `message`, after the worker has applied the updates so far."""
-        return _last_of(Call(_prepare_call, self._size), message)
+    def reducer_override(self, value: object) -> _Reduced:  # type: ignore[override]  # as in `_Pickler`
+        if _is_definition(value) and "<" not in (name := str(getattr(value, "__qualname__", "<"))):
+            self.definitions.add(name.partition(".")[0])
+        return _reduce_by_name(value)
 
 
-def updates_for(process: object) -> Updates | None:
-    """Return the updates for a process, if it is a pool's worker. Its first argument is then the queue."""
-    queue = next(iter(vars(process).get("_args", ())), None)
-    return vars(queue).get(_UPDATES) if isinstance(queue, Queue | SimpleQueue) else None
+def _hash_of(name: str) -> int | None:
+    variables = vars(sys.modules["__main__"])
+    return _Survey(variables[name]).hash if name in variables else None
 
 
-def _subscribe(file: OfferedDescriptor, size: int) -> None:
-    _update_file[:] = file.detach(), size
+def _load_for_worker(content: bytes) -> object:
+    sys.modules["__mp_main__"] = sys.modules["__main__"]
+    if isinstance(sys.stdout, io.TextIOWrapper):  # a pool may keep its workers, or kill them
+        sys.stdout.reconfigure(line_buffering=True)
+    return pickle.loads(content)  # noqa: S301 - from the parent
 
 
-def _prepare_call(size: int) -> None:
-    if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.line_buffering:
-        sys.stdout.reconfigure(line_buffering=True)  # a pool may keep its workers, or kill them
-    if _update_file and _update_file[1] < size:
-        (file, start), _update_file[1] = _update_file, size
-        content = io.BytesIO(read_at(file, start, size - start))
-        while content.tell() < size - start:
-            pickle.load(content)  # noqa: S301 - from the parent
+class PoolCopy:
+    """The copy of `__main__` that is made for a pool's first worker, and given to all the others."""
+
+    def __init__(self) -> None:
+        self._content = b""
+        self._descriptors: list[int] = []
+        self._values: _Names = {}
+        self._hashes: dict[str, int | None] = {}
+
+    def dumps(self, process: object, descriptors: list[int]) -> bytes:
+        """Pickle a worker. Pickling adds the descriptors that the child must inherit to `descriptors`."""
+        if not self._content:  # the arguments may refer to the copy, and are the same for all workers
+            self._content, named, self._values = _copy(vars(process)["_args"])
+            self._descriptors = list(descriptors)
+            self._hashes = {name: _hash_of(name) for name in named}
+        descriptors += self._descriptors
+        vars(process)["_args"] = arguments = Call(_load_for_worker, self._content)
+        return bytes(ForkingPickler.dumps(Call(operator.getitem, (arguments, process), -1)))
+
+    def outdated_name(self, call: object, *, with_variables: bool) -> str | None:
+        """Return a name that the copy has with another value, or that it lacks although the call needs it."""
+        variables = dict(vars(sys.modules["__main__"]))
+        for name, old in self._values.items():
+            is_checked = with_variables or (_is_definition(old) and getattr(old, "__name__", "") == name)
+            if is_checked and variables.get(name) is not old:
+                return name
+        if with_variables and (
+            changed := [name for name, old in self._hashes.items() if _hash_of(name) != old]
+        ):
+            return changed[0]
+        new = {name for name in variables.keys() - self._hashes.keys() if _is_definition(variables[name])}
+        return min(new & _Survey(call).definitions, default=None) if new and self._content else None

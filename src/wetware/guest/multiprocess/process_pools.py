@@ -2,9 +2,8 @@
 
 Invariants:
 
-1. A save ends only the threads with which an idle pool serves its workers. The workers continue, with their
-   state, and the snapshot leaves them out. The pool's next use starts the threads again.
-2. A pool that has lost its workers, such as in a resumed session, starts new ones at its next use.
+1. A pool that has been stopped, such as for a save, starts new workers and threads at its next call.
+2. The workers of one start have the same copy of `__main__`. If it is outdated, the pool is stopped.
 3. Nothing here keeps a pool alive, because dropping a pool ends its workers.
 
 Tests: `tests/sandbox/test_pool_workers.py`.
@@ -14,53 +13,43 @@ Tests: `tests/sandbox/test_pool_workers.py`.
 from __future__ import annotations
 
 import contextlib
-import signal
 import sys
 import threading
+import time
 import weakref
 from abc import ABC, abstractmethod
-from functools import partial
-from multiprocessing import reduction, util
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from multiprocessing import reduction
+from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.guest_protocol.process_calls import Operation
 from wetware.base.wrapping import wrap_method
 from wetware.guest import host
-from wetware.guest.multiprocess.main_module import Call, Updates
+from wetware.guest.multiprocess.main_module import Call, PoolCopy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-    from multiprocessing.process import BaseProcess
+    from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["forget_workers", "patch_executor", "patch_pool", "pool_of", "stop_all", "stop_snippets_calls"]
+__all__ = ["patch_executor", "patch_pool", "pool_of", "stop_all", "stop_snippets_calls"]
 
+MAX_EXIT_SECONDS: Final = 3.0
+"""How long idle workers get to flush their files and exit, before they are killed."""
 MAX_STOP_SECONDS: Final = 1.0
-"""How long a pool gets to stop. Its thread may be stuck in the program's iterator or callback."""
+"""How long a busy pool gets to stop. Its thread may be stuck in the program's iterator or callback."""
 
 _KEEPER: Final = "_wetware_keeper"
-_EXIT_PRIORITY: Final = 15
-"""That of `Pool`: before `multiprocessing` waits for its children."""
 
 _keepers: Final[weakref.WeakSet[_Keeper]] = weakref.WeakSet()
 
 
-def _kill(workers: Iterable[BaseProcess]) -> None:
-    for worker in workers:
-        worker.kill()
-        worker.join()
-
-
 class _Keeper(ABC):
-    """Ends and restarts the threads and workers of one pool."""
+    """Stops and restarts one pool."""
 
-    updates: Updates
+    copy: PoolCopy
 
     def __init__(self, pool: object) -> None:
-        self.pool = weakref.ref(pool)
+        self.pool: Callable[[], Any] = weakref.ref(pool)
         self.used_in_snippet = host.SNIPPET_NUMBER[0]
-        self.left_out: list[Any] = []
-        self._finalizer: util.Finalize | None = None
+        self.lock = threading.Lock()
         vars(pool)[_KEEPER] = self
         _keepers.add(self)
 
@@ -73,134 +62,70 @@ class _Keeper(ABC):
         """Return whether a call is unfinished."""
 
     @abstractmethod
-    def end_workers(self) -> None:
-        """End the threads of an idle pool. `guest/threads.py` calls this once for each thread."""
-
-    @abstractmethod
     def stop(self) -> None:
-        """End the threads and the workers, even if they are busy."""
+        """End the threads and the workers, and discard the unfinished calls."""
 
-    @abstractmethod
-    def renew(self) -> None:
-        """Make a pool without threads and workers start afresh."""
+    def end_workers(self) -> None:
+        """Stop the pool in bounded time. Waiting for a thread also lets the pool's paused threads run."""
+        seconds = MAX_STOP_SECONDS if self.has_calls() else 2 * MAX_EXIT_SECONDS
+        with contextlib.suppress(RuntimeError):  # there is no memory for a thread
+            (thread := threading.Thread(target=self.stop, daemon=True)).start()
+            thread.join(seconds)
 
-    def leave_out(self, workers: Iterable[BaseProcess]) -> util.Finalize:
-        """Let snapshots omit the workers. Return the finalizer that ends them in place of the threads."""
-        self.left_out = list(workers)
-        for worker in self.left_out:
-            host.control_process(Operation.LEAVE_OUT, worker.pid, True)
-        self._finalizer = util.Finalize(self.pool(), _kill, (self.left_out,), exitpriority=_EXIT_PRIORITY)
-        return self._finalizer
-
-    def take_back(self) -> bool:
-        """Undo `leave_out`. Return False if there was nothing to undo."""
-        finalizer, self._finalizer = self._finalizer, None
-        if finalizer is None or not finalizer.still_active():
-            return False
-        finalizer.cancel()
-        while self.left_out:
-            if (worker := self.left_out.pop()).exitcode is None:
-                host.control_process(Operation.LEAVE_OUT, worker.pid, False)
-        return True
-
-    def prepare_call(self) -> None:
-        """Bring the workers' `__main__` up to date for a new call."""
-        self.used_in_snippet = host.SNIPPET_NUMBER[0]
-        self.updates.record()
+    def prepare_call(self, call: object) -> None:
+        """Stop the workers if their `__main__` is outdated. Raises `RuntimeError` if they are also busy."""
+        snippet = host.SNIPPET_NUMBER[0]
+        if name := self.copy.outdated_name(call, with_variables=snippet != self.used_in_snippet):
+            if self.has_calls():
+                raise RuntimeError(
+                    f"{name!r} has changed since this pool's workers started, and they are busy: wait for "
+                    "the pool's unfinished calls, or use a new pool"
+                )
+            self.stop()
+        self.used_in_snippet = snippet
 
 
 class _PoolKeeper(_Keeper):
     """The keeper of a `multiprocessing.Pool`."""
 
-    def __init__(self, pool: Any) -> None:
-        super().__init__(pool)
-        self._restart: Callable[[Any], object] | None = None
-        self._lock = threading.Lock()
-
     def threads(self) -> list[threading.Thread]:
         names = "_worker_handler", "_task_handler", "_result_handler"
         return [thread for name in names if (thread := getattr(self.pool(), name, None))]
 
-    def has_calls(self) -> bool:
-        pool: Any = self.pool()
-        return bool(self._restart is None and pool and pool._state != "TERMINATE" and pool._cache)
+    def _is_started(self) -> bool:
+        return hasattr(pool := self.pool(), "_terminate") and pool._terminate.still_active()
 
-    def end_workers(self) -> None:
-        pool: Any = self.pool()
-        if not any(thread.is_alive() for thread in self.threads()):
-            return
-        if pool._state != "RUN":
-            pool.join()
-        else:
-            handlers = [(thread, vars(thread)["_target"], vars(thread)["_args"]) for thread in self.threads()]
-            pool._taskqueue.put(((), sys.exit))  # in an orderly end, this thread would dismiss the workers
-            pool._worker_handler._state = "CLOSE"
-            pool._change_notifier.put(None)
-            pool._outqueue.put(None)
-            for thread in self.threads():
-                thread.join()
-            pool._taskqueue.get()  # the request for that orderly end
-            standard = pool._terminate
-            self._restart = partial(_restart_handlers, handlers, standard._callback, standard._args)
-            standard.cancel()
-            pool._terminate = self.leave_out(pool._pool)
+    def has_calls(self) -> bool:
+        # A result wakes its caller before it leaves the cache. The result of `imap` has no `ready`.
+        results = list(self.pool()._cache.values()) if self._is_started() else []
+        return not all(hasattr(each, "ready") and each.ready() for each in results)
 
     def stop(self) -> None:
-        pool: Any = self.pool()
-        state = pool._state
-        pool.terminate()
-        if state == "RUN":
-            pool._state = state
-            self.renew()
+        if not self._is_started():
+            return
+        pool = self.pool()
+        if not self.has_calls():  # like `close`, but the pool stays open
+            pool._worker_handler._state = "CLOSE"
+            pool._change_notifier.put(None)
+            deadline = time.monotonic() + MAX_EXIT_SECONDS
+            for worker in list(pool._pool):
+                worker.join(max(0, deadline - time.monotonic()))
+        pool._terminate()
 
-    def renew(self) -> None:
-        self._restart = _initialize_pool
-
-    def wake(self) -> None:
-        """Start the threads again, if they have been ended."""
-        pool: Any = self.pool()
-        with self._lock:
-            if self._restart is not None and pool._state == "RUN":
-                self.take_back()
-                try:
-                    self._restart(pool)
-                finally:  # after a failure, the next use tries again
-                    pool._state = "RUN"
-                self._restart = None
-
-
-def _initialize_pool(pool: Any) -> None:
-    settings = pool._processes, pool._initializer, pool._initargs, pool._maxtasksperchild, pool._ctx
-    sys.modules["multiprocessing.pool"].Pool.__init__(pool, *settings)
-
-
-def _restart_handlers(
-    handlers: list[tuple[Any, Callable[..., None], tuple[object, ...]]],
-    terminate: Callable[..., None],
-    parts: tuple[object, ...],
-    pool: Any,
-) -> None:
-    for thread, target, arguments in handlers:  # the same objects, because `parts` has them
-        threading.Thread.__init__(thread, target=target, args=arguments, daemon=True)
-        thread._state = "RUN"
-        thread.start()
-    pool._terminate = util.Finalize(pool, terminate, parts, exitpriority=_EXIT_PRIORITY)
-
-
-class _EndsFeeder:
-    """Ends the thread that pickles the items of a queue, without closing the queue."""
-
-    def __reduce__(self) -> NoReturn:
-        raise SystemExit
+    def prepare_call(self, call: object) -> None:
+        super().prepare_call(call)
+        if not self._is_started() and (pool := self.pool())._state == "RUN":
+            settings = pool._processes, pool._initializer, pool._initargs, pool._maxtasksperchild, pool._ctx
+            try:
+                sys.modules["multiprocessing.pool"].Pool.__init__(pool, *settings)
+            finally:  # after a failure, the next call tries again
+                pool._state = "RUN"
 
 
 class _ExecutorKeeper(_Keeper):
     """The keeper of a `ProcessPoolExecutor`. Its thread can outlive the executor, and holds this object."""
 
-    def __init__(self, executor: Any) -> None:
-        super().__init__(executor)
-        self.updates = Updates(executor._call_queue)
-        self.manager: Callable[[], Any] = lambda: None
+    manager: Callable[[], Any] = staticmethod(lambda: None)
 
     def threads(self) -> list[threading.Thread]:
         return [manager, manager.call_queue._thread] if (manager := self.manager()) else []
@@ -208,40 +133,18 @@ class _ExecutorKeeper(_Keeper):
     def has_calls(self) -> bool:
         return bool((manager := self.manager()) and manager.pending_work_items)
 
-    def end_workers(self) -> None:
-        executor: Any = self.pool()
-        if (manager := self.manager()) is None or not manager.is_alive():
-            return
-        if manager.is_shutting_down():
-            manager.join()
-            return
-        manager.is_shutting_down = sys.exit  # in an orderly end, it would dismiss the workers
-        manager.thread_wakeup.wakeup()
-        manager.join()
-        if executor._broken:  # a worker had died
-            return
-        executor._executor_manager_thread = None
-        if (calls := manager.call_queue)._thread is not None:
-            calls.put(_EndsFeeder())
-            calls._thread.join()
-            calls._sem.release()
-            calls._close.cancel()
-            calls._jointhread.cancel()
-            calls._thread = None
-        self.leave_out(manager.processes.values())
-
     def stop(self) -> None:
-        manager = self.manager()
-        was_open = not manager.is_shutting_down()
-        for worker in list(manager.processes.values()):
-            worker.kill()
-        manager.join()  # it fails the futures
-        if was_open:
-            self.renew()
-
-    def renew(self) -> None:
-        executor: Any = self.pool()
-        if executor is not None:
+        executor, manager = self.pool(), self.manager()
+        is_open = executor is not None and not executor._shutdown_thread
+        if manager is not None and manager.is_alive():
+            if not self.has_calls():
+                manager.is_shutting_down = lambda: True
+                manager.thread_wakeup.wakeup()
+                manager.join(MAX_EXIT_SECONDS)
+            for worker in list(manager.processes.values()):
+                worker.kill()
+            manager.join()  # it fails the futures
+        if is_open:
             settings = executor._max_workers, executor._mp_context, executor._initializer, executor._initargs
             sys.modules["concurrent.futures.process"].ProcessPoolExecutor.__init__(
                 executor, *settings, max_tasks_per_child=executor._max_tasks_per_child
@@ -253,32 +156,25 @@ def pool_of(thread: threading.Thread) -> _Keeper | None:
     return next((each for each in _keepers if thread in each.threads()), None)
 
 
-def _try_briefly(work: Callable[[], None]) -> None:
-    with contextlib.suppress(RuntimeError):  # there is no memory for a thread
-        (thread := threading.Thread(target=work, daemon=True)).start()
-        thread.join(MAX_STOP_SECONDS)
-
-
 def stop_all() -> None:
-    """End the threads of all pools, and discard their unfinished calls."""
+    """Stop all pools, and discard their unfinished calls."""
     for keeper in list(_keepers):
-        _try_briefly(keeper.stop if keeper.has_calls() else keeper.end_workers)
+        keeper.end_workers()
 
 
 def stop_snippets_calls() -> None:
     """Discard the unfinished calls of the pools that the current snippet has used."""
     for keeper in list(_keepers):
         if keeper.has_calls() and keeper.used_in_snippet == host.SNIPPET_NUMBER[0]:
-            _try_briefly(keeper.stop)
+            keeper.end_workers()
 
 
-def forget_workers() -> None:
-    """Renew the pools whose workers are gone: they were killed, or this session has been resumed."""
-    for keeper in list(_keepers):
-        for worker in keeper.left_out:
-            worker._popen.returncode = -signal.SIGKILL  # a new process can get its pid
-        if keeper.take_back():
-            keeper.renew()
+def _call(original: Callable[..., object], pool: object, /, *given: object, **named: object) -> object:
+    keeper = vars(pool).get(_KEEPER)  # a `ThreadPool` has none
+    if keeper and threading.current_thread() not in keeper.threads():  # a callback continues an earlier call
+        with keeper.lock:
+            keeper.prepare_call((given, named))
+    return original(*given, **named)
 
 
 def _load_task(job: int, index: int, content: bytes) -> object:
@@ -296,66 +192,34 @@ def patch_pool(module: ModuleType) -> None:
     def setup_queues(original: Callable[[], None], pool: Any) -> None:
         original()
         keeper, send = vars(pool).get(_KEEPER) or _PoolKeeper(pool), pool._quick_put
-        keeper.updates = updates = Updates(pool._inqueue)
+        keeper.copy = pool._inqueue.wetware_copy = PoolCopy()
 
         def put(task: tuple[object, ...] | None) -> None:
-            if task is None:
-                send(task)
-            else:
-                content = bytes(reduction.ForkingPickler.dumps(updates.before(task)))
-                send(Call(_load_task, *task[:2], content))
+            send(task and Call(_load_task, *task[:2], bytes(reduction.ForkingPickler.dumps(task))))
 
         pool._quick_put = put
 
-    def check_running(original: Callable[[], None], pool: object) -> None:
-        original()
-        if _KEEPER in vars(pool):  # a `ThreadPool` has none
-            vars(pool)[_KEEPER].wake()
-            vars(pool)[_KEEPER].prepare_call()
-
-    def close(original: Callable[[], None], pool: object) -> None:
-        if _KEEPER in vars(pool):
-            vars(pool)[_KEEPER].wake()
-        original()
-
     wrap_method(module.Pool, "_setup_queues", setup_queues)
-    wrap_method(module.Pool, "_check_running", check_running)
-    wrap_method(module.Pool, "close", close)
+    for name in ("apply_async", "_map_async", "imap", "imap_unordered"):
+        wrap_method(module.Pool, name, _call)
     patch_thread_pool(module.ThreadPool)
 
 
 def patch_executor(module: ModuleType) -> None:
     """Adapt `concurrent.futures.process`."""
 
-    def initialize(
-        original: Callable[..., None], executor: object, /, *given: object, **named: object
-    ) -> None:
+    def initialize(original: Callable[..., None], executor: Any, /, *given: object, **named: object) -> None:
         original(*given, **named)
-        _ExecutorKeeper(executor)
+        keeper = vars(executor).get(_KEEPER) or _ExecutorKeeper(executor)
+        keeper.copy = executor._call_queue.wetware_copy = PoolCopy()
+        if executor._max_tasks_per_child:  # CPython 3.14.0 counts a retired worker as idle, and hangs
+            executor._idle_worker_semaphore.release = lambda: None
 
     def start_manager(original: Callable[[], None], executor: Any) -> None:
         original()
         keeper, manager = vars(executor)[_KEEPER], executor._executor_manager_thread
         keeper.manager, vars(manager)[_KEEPER] = weakref.ref(manager), keeper
 
-    def submit(
-        original: Callable[..., object],
-        executor: object,
-        function: object,
-        /,
-        *given: object,
-        **named: object,
-    ) -> object:
-        (keeper := vars(executor)[_KEEPER]).take_back()
-        keeper.prepare_call()
-        return original(keeper.updates.before(function), *given, **named)
-
-    def shutdown(original: Callable[..., None], executor: Any, /, *given: object, **named: object) -> None:
-        if vars(executor)[_KEEPER].take_back():
-            executor._start_executor_manager_thread()
-        original(*given, **named)
-
     wrap_method(module.ProcessPoolExecutor, "__init__", initialize)
     wrap_method(module.ProcessPoolExecutor, "_start_executor_manager_thread", start_manager)
-    wrap_method(module.ProcessPoolExecutor, "submit", submit)
-    wrap_method(module.ProcessPoolExecutor, "shutdown", shutdown)
+    wrap_method(module.ProcessPoolExecutor, "submit", _call)

@@ -67,7 +67,7 @@ def remove_stream_patches() -> None:
 
 
 def _run_synchronously(module: ModuleType) -> None:
-    """Make `anyio.to_thread.run_sync` run functions synchronously whenever `asyncio.to_thread` does so."""
+    """Make `anyio.to_thread.run_sync` run functions synchronously, unless the loop `uses_threads`."""
     in_thread = module.AsyncIOBackend.run_sync_in_worker_thread.__func__
 
     async def run_sync(
@@ -78,7 +78,7 @@ def _run_synchronously(module: ModuleType) -> None:
         *more: object,
         **options: object,
     ) -> Any:
-        if not getattr(asyncio.get_running_loop(), "calls_inline", False):
+        if getattr(asyncio.get_running_loop(), "uses_threads", False):
             return await in_thread(backend, func, args, *more, **options)
         return contextvars.copy_context().run(func, *args)
 

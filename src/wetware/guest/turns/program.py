@@ -31,7 +31,6 @@ from wetware.base.typed_values.calls import (
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
 from wetware.guest import attempt
-from wetware.guest.host import IN_SUBPROCESS
 from wetware.guest.host_objects import TYPED_GRANTS
 from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
@@ -293,8 +292,6 @@ def main(classes: list[list[str]], modules: list[str], typed_grants: list[str]) 
         modules: The application's modules.
         typed_grants: The names of the capabilities whose calls keep their types, or `TYPED_EVERYWHERE`.
     """
-    if IN_SUBPROCESS:  # a child of `multiprocessing` imports the main module
-        return
     RUNS_PLAIN[0] = IS_PLAIN_PROGRAM[0] = TYPED_EVERYWHERE not in typed_grants
     kind, *errors = [getattr(importlib.import_module(module), name) for module, name in classes]
     for module in modules:

@@ -254,7 +254,6 @@ class SandboxProcess:
         python: The state of a Python process's host calls (`python/state.py`), or None.
         on_exit: Called with the wait status.
         limit: The limit that ended it, or None.
-        is_left_out: Whether a snapshot may omit it.
     """
 
     def __init__(self, sandbox: Sandbox, member: Member, files: ProcessFiles) -> None:
@@ -272,7 +271,7 @@ class SandboxProcess:
         self.deliver: Callable[[], bool] | None = None
         self.on_exit: Callable[[int], None] | None = None
         self.limit: Limit | None = None
-        self.is_live, self.runs_own_file, self.is_left_out = True, False, False
+        self.is_live, self.runs_own_file = True, False
         self.terminal: TerminalInput | None = None
         self.child_events = self._cpu_ns = 0
         self.vfork_parent: SandboxProcess | None = None

@@ -131,15 +131,10 @@ class Sandbox:
         return len(self._processes) > 1
 
     def running(self) -> list[str]:
-        """Describe the subprocesses that have neither ended nor been killed, except those of `leave_out`."""
+        """Describe the subprocesses that have neither ended nor been killed."""
         with self.lock:
             others = (each for each in self._processes.values() if each is not self.root)
-            return [str(each) for each in others if not (each.member.killed_by or each.is_left_out)]
-
-    def leave_out(self, pid: int, *, is_left_out: bool) -> None:
-        """Say whether the guest can resume without a subprocess, such as an idle worker of a pool."""
-        if (process := self.find(pid)) is not None:
-            process.is_left_out = is_left_out
+            return [str(each) for each in others if not each.member.killed_by]
 
     @contextlib.contextmanager
     def charging_cpu(self) -> Iterator[None]:

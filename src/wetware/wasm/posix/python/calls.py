@@ -202,8 +202,6 @@ def _perform(state: PythonState, operation: int, first: int, second: int) -> int
             state.sandbox.signal_job(first, SIGKILL)
             if not process.has_exited(first):  # only a child of the root has a job of its own
                 process.kill(first, SIGKILL)
-        case Operation.LEAVE_OUT:
-            state.sandbox.leave_out(first, is_left_out=bool(second))
         case Operation.PARENT:
             return process.parent_pid
         case Operation.GROUP:
