@@ -94,3 +94,19 @@ def test_parallel_calls_run_in_the_order_of_the_message_even_if_the_first_starts
     model.messages = iter([first, last])
     result = create_agent(model, [python_tool()], middleware=[reverse]).invoke({"messages": [("user", "Go")]})
     assert [each.content for each in result["messages"] if each.type == "tool"] == ["", "", "[0, 1]"]
+
+
+async def test_error_that_langchain_returns_as_text_is_not_taken_for_a_result():
+    from langchain_core.tools import StructuredTool, ToolException
+    from tool_calls import call_tool, tools_with
+
+    def pay(amount: int) -> None:
+        """Pay."""
+        if amount > 10:
+            raise ToolException("payment declined")
+
+    tools = tools_with(
+        StructuredTool.from_function(pay, handle_tool_error=True, handle_validation_error=True)
+    )
+    assert [await call_tool(tools, each) for each in (1, 11)] == [None, "payment declined"]
+    assert "validation error" in await call_tool(tools, "x")

@@ -176,6 +176,7 @@ async def test_object_that_is_passed_through_itself_stays_leashed(store):
         ({"ask": "no"}, "would name an account"),
         ({"ask": []}, "empty `ask`"),
         ({"dry_run": "false"}, "without quotes"),
+        ({"dry_run": ["delete"]}, "true or false"),
         ({"max_calls": {"set": 1, "compareAndSet": 1}}, "limits would add up"),
     ],
 )

@@ -90,6 +90,16 @@ def bad_header():
     request.putheader("Authorization", f"Bearer {SECRET}\n")
 
 
+def retried():
+    errors = []
+    for _ in range(2):
+        try:
+            return float(SECRET)
+        except ValueError as error:
+            errors.append(error)
+    raise ValueError(f"failed: {errors[-1]}")
+
+
 def generated():
     exec("raise ValueError('CANARY')", {"__name__": "generated_by_a_library"})
 
@@ -108,6 +118,7 @@ def generated():
         (partial(float, SECRET), ValueError),
         (partial(Path("a").relative_to, SECRET), ValueError),
         (raise_again, ValueError),
+        (retried, ValueError),
         (generated, ValueError),
         *(
             (quoting(each), ValueError)
@@ -168,6 +179,13 @@ async def test_key_error_keeps_only_a_key_that_is_an_argument():
         except KeyError:
             raise ValueError(f"unknown item {item!r}") from None
 
+    def line_total(line: dict):
+        try:
+            return line["qty"]
+        except KeyError:
+            raise ValueError("each line needs 'qty'") from None
+
+    assert (await failure(line_total, {})).args == ("each line needs 'qty'",)
     assert (await failure(price, "tea")).args == ("tea",)
     assert (await failure(price, items=["tea"])).args == ("tea",)
     assert (await failure(lambda item: price(item.lower()), "Tea")).args == ("tea",)

@@ -224,6 +224,26 @@ async def test_only_offers_a_method_of_the_framework(node):
         exported(Settings())
 
 
+@pytest.mark.guarantee("granted-objects")
+@pytest.mark.slow
+def test_manager_that_django_builds_offers_only_the_applications_methods(django_row):
+    from django.db import models
+
+    class Orders(models.QuerySet):
+        def names(self): ...
+
+    class Mine(models.Manager):
+        def count_mine(self): ...
+
+    class Derived(models.Manager.from_queryset(Orders)): ...
+
+    for manager in (Orders.as_manager(), Derived()):
+        assert list(exported(manager).functions) == ["names"]
+    assert list(exported(Mine.from_queryset(Orders)()).functions) == ["count_mine", "names"]
+    with pytest.raises(LocalError, match="only="):
+        exported(type(django_row).objects)
+
+
 def test_named_tuple_cannot_be_searched():
     class Login(NamedTuple):
         password: str

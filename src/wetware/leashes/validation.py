@@ -43,7 +43,7 @@ def parse_rules(
         from_file: Whether the values are TOML, in which no other type stands in for a list or a boolean.
     """
     only, max_calls, dry_run = table.get("only"), table.get("max_calls"), table.get("dry_run", False)
-    if isinstance(dry_run, str) or (from_file and not isinstance(dry_run, bool)):
+    if not (isinstance(dry_run, bool) or (dry_run in (None, 0, 1) and not from_file)):
         raise LocalError(f"`dry_run` must be true or false, without quotes, not {dry_run!r}")
     if (only and isinstance(only, str)) or (from_file and isinstance(only, str | Mapping)):
         raise LocalError(f"`only` must be a list of names, not {only!r}")
