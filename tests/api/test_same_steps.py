@@ -52,10 +52,11 @@ def test_wait_for_a_cpu_counts_only_against_the_bound(sandbox, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("crowded")
-async def test_agent_does_not_count_the_wait_but_a_bare_interpreter_does():
+async def test_no_session_counts_the_wait_but_a_single_run_does():
     async with wetware.Node() as node, AsyncSession(node) as session, node.interpreter() as python:
         assert (await session.run(NAP, timeout=0.3)).result.ok
-        assert (await python.run(SLEEP, timeout=0.3)).reason.which == "deadline"
+        assert (await python.run(NAP, timeout=0.3)).ok
+        assert (await node.run(SLEEP, timeout=0.3)).reason.which == "deadline"
 
 
 @BLOCKING

@@ -278,6 +278,15 @@ async def test_job_does_not_read_the_input_that_another_job_has_left_on_a_volume
 
 
 @pytest.mark.slow
+async def test_job_takes_the_absolute_name_that_a_refusal_advises(node):
+    jobs = await node.jobs("q")
+    await jobs.use("open('/tmp/all').read() + open('/tmp/own').read()", files={"/tmp/all": "A"})
+    await jobs.add(["first"], files={"first": {"/tmp/own": "B"}})
+    await add_as_guest(node, jobs, {"/tmp/own": "C"})
+    assert {key: done.value for key, done in (await results(jobs)).items()} == {"first": "AB", "k": "AC"}
+
+
+@pytest.mark.slow
 @pytest.mark.guarantee("job-files")
 async def test_retried_files_stay_data(node):
     jobs = await node.jobs("q")

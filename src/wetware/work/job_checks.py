@@ -134,9 +134,13 @@ def validate_groups(
 
 
 def validate_files(files: Mapping[str, object]) -> Steps[dict[str, bytes]]:
-    """Return the files of a job as bytes by name."""
+    """Return the files of a job as bytes by relative name. A job starts in `/`."""
     check_values({"files": files})
-    for name in files or ():
+    given = files or {}
+    files = {name.removeprefix("/"): content for name, content in given.items()}
+    if len(files) < len(given):
+        raise LocalError("invalid files: two names differ only in a leading '/'; remove one")
+    for name in files:
         try:
             check_name(name)
         except BundleError:
@@ -145,7 +149,7 @@ def validate_files(files: Mapping[str, object]) -> Steps[dict[str, bytes]]:
             ) from None
         yield 1
     try:
-        yield from checking_paths(((name, False) for name in files or ()), MAX_FILES)
+        yield from checking_paths(((name, False) for name in files), MAX_FILES)
     except ValueError as error:
         raise LocalError(f"invalid files: {error}; rename or remove some") from None
     found = yield from converting_files(files)
