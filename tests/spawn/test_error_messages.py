@@ -16,7 +16,7 @@ import pydantic
 import pytest
 from tool_calls import call_tool, tools_with
 
-from wetware import Proxy, exported
+from wetware import Proxy, exported, run
 
 SECRET = "CANARY"
 HIDDEN = "the host's function has failed; see the host's log for the cause"
@@ -100,6 +100,14 @@ def retried():
     raise ValueError(f"failed: {errors[-1]}")
 
 
+def tested():
+    try:
+        float(SECRET)
+    except ValueError as error:
+        if "could not convert string to float" in str(error):
+            raise ValueError(f"bad: {error}") from None
+
+
 def generated():
     exec("raise ValueError('CANARY')", {"__name__": "generated_by_a_library"})
 
@@ -119,6 +127,7 @@ def generated():
         (partial(Path("a").relative_to, SECRET), ValueError),
         (raise_again, ValueError),
         (retried, ValueError),
+        (tested, ValueError),
         (generated, ValueError),
         *(
             (quoting(each), ValueError)
@@ -227,6 +236,19 @@ async def test_stream_has_the_rule_of_its_function():
     for is_own, message in (True, "order at least one"), (False, HIDDEN):
         with pytest.raises(ValueError, match=message):
             [each async for each in await Proxy(exported(rows))(is_own=is_own)]
+
+
+@pytest.mark.slow
+@pytest.mark.guarantee("host-errors")
+def test_generator_that_is_read_ahead_hides_an_error_that_it_has_kept():
+    def rows():
+        try:
+            yield float(SECRET)
+        except ValueError as error:
+            last = error
+        raise ValueError(f"gave up: {last}")
+
+    assert run("[each async for each in await rows()]", capabilities={"rows": rows}).error.message == HIDDEN
 
 
 class Shop:

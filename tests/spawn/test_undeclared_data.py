@@ -148,6 +148,7 @@ def refusal(caplog, call):
         (PublicDict, ROW | {"born": date(1815, 12, 10)}, SHORT),
         (None, ADA, None),
         ("None", "CANARY", None),
+        (Annotated[None, "nothing"], 1, None),
     ],
 )
 def test_hint_selects_what_it_describes(hint, value, sent, typed, caplog):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TypeAlias, get_args, get_origin
 
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import Packed
@@ -47,7 +47,8 @@ class ResultHint:
         self.hint = hint
         self.module = module
         self.author = module if author is None else author
-        self.is_none = hint is None or hint is type(None)
+        bare = get_args(hint)[0] if get_origin(hint) is Annotated else hint
+        self.is_none = bare is None or bare is type(None)
 
     @cached_property
     def _declared(self) -> Declared | None:
