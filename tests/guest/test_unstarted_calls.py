@@ -197,7 +197,9 @@ async def test_check_holds_after_a_failed_await_and_through_threads(node):
             "kept = await asyncio.to_thread(allowed, 'ada')",
             "[*ThreadPoolExecutor().map(allowed, 'ab')]",
         ):
-            assert "given to a thread or an executor" in (await python.run(source)).error.message
+            message = (await python.run(source)).error.message
+            assert "given to a thread or an executor" in message
+            assert "`asyncio.run(f(x))` in the thread" in message
         assert "never started" in (await python.run("kept = await asyncio.to_thread(own)")).error.message
 
 

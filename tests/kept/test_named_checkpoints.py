@@ -211,3 +211,40 @@ async def test_slow_bucket_delays_no_snippet_and_its_error_is_reported(monkeypat
     await finish(succeeds=True)
     await checkpoints.save(None, has_bucket=True)
     assert stored == ["second"]
+
+
+POOLS = """
+import asyncio, threading
+from concurrent.futures import ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
+local, starts = threading.local(), []
+local.count = 7
+def count():
+    local.count = getattr(local, "count", 0) + 1
+    return local.count
+"""
+INITIALIZER = "initializer=starts.append, initargs=[1]"
+
+
+@pytest.mark.parametrize(
+    ("setup", "call", "value"),
+    [
+        ("", "await asyncio.to_thread(count)", 2),
+        ("pool = ThreadPoolExecutor(1)", "pool.submit(count).result()", 2),
+        (f"pool = ThreadPoolExecutor(1, {INITIALIZER})", "pool.submit(len, starts).result()", 1),
+        (f"pool = ThreadPool(1, {INITIALIZER})", "pool.apply(len, [starts])", 1),
+    ],
+    ids=["to_thread", "local values", "initializer", "ThreadPool"],
+)
+async def test_checkpoint_leaves_a_thread_pool_with_state_alone(node, saves, setup, call, value):
+    async with node.interpreter(keep="s") as python:
+        assert (await python.run(f"{POOLS}{setup}\n{call}\nopen('report', 'w').close()")).ok
+        await until(lambda: False in saves)  # only the files
+        assert (await python.run(call)).value == value
+        await python.save()
+
+
+async def test_thread_pool_without_state_prevents_no_checkpoint(node, saves):
+    async with node.interpreter(keep="s") as python:
+        assert (await python.run(f"{POOLS}await asyncio.to_thread(int)")).ok
+        await checkpoint(python)

@@ -228,3 +228,12 @@ async def test_closing_a_remote_named_session_ends_its_work_and_keeps_its_variab
             for notice in "Saving the session ended all subprocesses, the thread one.", "":
                 step = await session.run(READ)
                 assert (step.result.value, step.notice) == (["new", 1], notice)
+
+
+async def test_thread_pool_with_state_does_not_keep_a_sandbox_awake(sandbox):
+    source = (
+        "import multiprocessing.pool as p; pool = p.ThreadPool(1, int); pool.apply(int); time.sleep(0.05)"
+    )
+    async with sandbox(source, idle=0.05) as (box, _, _):
+        await info_when(box, lambda info: not info.awake)
+        assert ((await box.run("pool.apply(abs, [-x])")).value, box.notice) == (1, "")

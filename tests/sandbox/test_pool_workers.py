@@ -242,8 +242,12 @@ async def test_pool_without_subprocesses_names_the_limit(node, prelude):
 
 
 @KINDS
-@pytest.mark.parametrize("guard", ["if __name__ == '__main__':", "if True:"])
-async def test_program_uses_a_pool_with_or_without_a_guard(node, tmp_path, prelude, guard):
+@pytest.mark.parametrize(
+    ("guard", "printed"),
+    [("if __name__ == '__main__':", "__main__\n__mp_main__\n101\n"), ("if True:", "__main__\n111\n")],
+    ids=["imported", "copied"],
+)
+async def test_program_uses_a_pool_with_or_without_a_guard(node, tmp_path, prelude, guard, printed):
     (program := tmp_path / "program.py").write_text(f"""{prelude}
 import asyncio
 from wetware.guest import granted
@@ -255,13 +259,63 @@ def main():
     with new_pool() as pool:
         print(begin(count)(), flush=True)
         begin(work)()
-print("once, as", "__main__", flush=True)
+print(__name__, flush=True)
+if __name__ == "__main__":
+    pass
 {guard}
     main()
 """)
     result = await node.run(program, capabilities={"search": lambda text: text})
-    assert result.stdout == "once, as __main__\n111\n", result.stderr
-    assert "use a ThreadPoolExecutor" in result.stderr
+    assert result.stdout == printed, result.stderr
+    assert "use a ThreadPoolExecutor with `asyncio.run(f(x))`" in result.stderr
+
+
+@pytest.mark.parametrize("command", [["program.py"], ["-m", "program"]], ids=["script", "module"])
+@pytest.mark.parametrize("start", ["main()", "threading.Timer(0.01, main).start()"], ids=["inside", "after"])
+async def test_workers_of_a_guarded_command_have_the_modules_setup(node, command, start):
+    program = f"""
+import decimal, multiprocessing, threading
+decimal.DefaultContext.prec, lock = 5, threading.Lock()
+def third(number):
+    with lock: print(decimal.Decimal(number) / 3)
+def main():
+    if threading.current_thread() is not threading.main_thread(): threading.main_thread().join()
+    with multiprocessing.Pool(1, maxtasksperchild=1) as pool: pool.map(third, [1, 2], 1)
+if __name__ == "__main__":
+    {start}"""
+    source = f"""
+import os, pathlib, subprocess
+os.chdir("/tmp"), pathlib.Path("program.py").write_text({program!r})
+subprocess.check_output(["python", *{command}], text=True)"""
+    assert await value_of(node, source) == "0.33333\n0.66667\n"
+
+
+async def test_copied_classes_are_not_registered_again(node):
+    source = f"""{POOL}
+class Plugin:
+    names = []
+    def __init_subclass__(cls, name): Plugin.names.append(name)
+class Csv(Plugin, name="csv"): pass
+def names():
+    class Tsv(Csv, name="tsv"): pass
+    return Plugin.names
+with new_pool() as pool:
+    found = begin(names)()
+found"""
+    assert await value_of(node, source) == ["csv", "tsv"]
+
+
+@KINDS
+async def test_copy_that_a_worker_cannot_rebuild_fails_the_call_with_the_cause(node, prelude):
+    source = f"""{prelude}
+class Odd:
+    def __reduce__(self): return int, ("odd",)
+odd = Odd()
+def unused(): return odd
+with new_pool() as pool:
+    begin(abs, 1)()"""
+    result = await node.run(source)
+    assert (result.ok, result.stderr.count("invalid literal for int()")) == (False, 1), result.stderr
 
 
 @pytest.mark.parametrize(

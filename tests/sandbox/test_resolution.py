@@ -246,7 +246,8 @@ async def test_numpy_of_the_index_is_refused_unless_it_is_given_by_path(index, t
         with pytest.raises(LocalError, match=r"numpy.* overflows silently at 32 bits: .*data"):
             await asyncio.to_thread(fetch_index_wheels, [name])
     files, [found] = await deliver("numpy")
-    assert (files, "32 bits" in found["message"], "`data`" in found["message"]) == ({}, True, True)
+    assert (files, "32 bits; " in found["message"], "`data`" in found["message"]) == ({}, True, True)
+    assert found["message"].startswith("numpy has native code that cannot run in this sandbox, and its")
     needed = DeclaredDependencies(None, tmp_path, ("numpy",), (), (), ())
     for number, place in enumerate([index.folder, index.folder / f"numpy-2-{EMSCRIPTEN}.whl"]):
         given = await asyncio.to_thread(fetch, needed, tmp_path / str(number), links=[place], say=print)

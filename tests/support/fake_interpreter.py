@@ -70,7 +70,7 @@ class FakeInterpreter:
             self.is_busy = False
         return SimpleNamespace(reason=self.ended or Exited(0))
 
-    async def snapshot(self, *, force=False):
+    async def snapshot(self, *, force=False, is_checkpoint=False):
         await self.start_up()
         self.check_alive()
         self.has_thread &= not force

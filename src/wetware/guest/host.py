@@ -177,7 +177,10 @@ FILES_OPEN_FLAG: Final = 2
 
 IN_SUBPROCESS: Final[list[int]] = []
 """Holds the pid if this interpreter is the `python` command."""
-IN_SUBPROCESS_MESSAGE: Final = "a subprocess cannot call the host's function {}: use a ThreadPoolExecutor"
+IN_SUBPROCESS_MESSAGE: Final = (
+    "a subprocess cannot call the host's function {}: await several calls with `asyncio.gather`, or use a "
+    "ThreadPoolExecutor with `asyncio.run(f(x))` in the thread"
+)
 SNIPPET_NUMBER: Final = [0]
 """How many snippets this interpreter has started."""
 

@@ -34,6 +34,7 @@ class Workers:
         self._size = size
         self._name = name
         self._initializer = initializer
+        self.has_initializer = initializer is not None
         lock = threading.RLock()  # the garbage collector may close the pool while the lock is held
         self._has_call = threading.Condition(lock)
         self._has_space = threading.Condition(lock)

@@ -494,7 +494,8 @@ class SnippetRunner:
         if "token" in request:
             self.resume(request)
         elif "rest" in request:
-            background_work.prepare_snapshot()
+            if not (request.get("checkpoint") and threads.refuse_checkpoint()):
+                background_work.prepare_snapshot()
             flush_files()
             snapshot_resources.record_open_resources()
         elif "restart" in request:

@@ -7,6 +7,7 @@ Invariants:
 1. A process without threads makes no host call here.
 2. While a reply is written, other threads are paused. Their output would otherwise land inside it.
 3. A thread cannot be saved. Idle workers of pools are ended instead, and start again when there is work.
+   Leaving them out instead would cost the memory of their stacks for good, each time a session resumes.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ __all__ = [
     "pause_others",
     "prepare_snapshot",
     "process_pools",
+    "refuse_checkpoint",
     "resume_others",
 ]
 
@@ -127,6 +129,28 @@ def prepare_snapshot() -> None:
                 host.yield_to_other_threads()
 
 
+def refuse_checkpoint() -> bool:
+    """If ending a thread pool's workers would lose state, make the host refuse the save, and return True."""
+    found = _pools_by_thread() if has_other_threads() else {}
+    pools = {each: pool for each, pool in found.items() if hasattr(pool, "has_initializer")}
+    if not pools or not (any(each.has_initializer for each in pools.values()) or _others_have_local_values()):
+        return False
+    host.describe_threads(", ".join(each.name for each in pools))
+    return True
+
+
+def _others_have_local_values() -> bool:
+    """Return whether a `threading.local` has values of another thread. It keeps a dictionary for each."""
+
+    def tables(local: object) -> list[dict[object, object]]:
+        return [each for each in gc.get_referents(local) if type(each) is dict]
+
+    [[own]] = tables(threading.local())
+    instances = (each for each in gc.get_objects() if issubclass(type(each), threading.local))
+    entries = (entry for local in instances for table in tables(local) for entry in table.items())
+    return any(type(key) is type(own) and key is not own and values for key, values in entries)
+
+
 def process_pools() -> ModuleType | None:
     """Return `multiprocess/process_pools.py`, if the program has imported a kind of process pool."""
     return sys.modules.get("wetware.guest.multiprocess.process_pools")
@@ -166,8 +190,8 @@ def _idle_pool_of(thread: Any, running: CodeType) -> Any:
     executors: Any = sys.modules.get(_EXECUTOR_MODULE)
     if executors is None or running is not executors._worker.__code__:  # noqa: SLF001 - it has no API for this
         return None
-    executor = thread._args[0]()  # noqa: SLF001 - as above
-    return None if executor is None else _IdleExecutor(executor)
+    reference, context, _queue = thread._args  # noqa: SLF001 - as above
+    return None if (executor := reference()) is None else _IdleExecutor(executor, context)
 
 
 def _executors_have_work() -> bool:
@@ -185,8 +209,9 @@ def _executors_have_work() -> bool:
 class _IdleExecutor:
     """A `ThreadPoolExecutor` whose workers are all waiting for work."""
 
-    def __init__(self, executor: Any) -> None:
+    def __init__(self, executor: Any, context: object) -> None:
         self._executor = executor
+        self.has_initializer = getattr(context, "initializer", None) is not None
 
     def end_workers(self) -> None:
         """End the workers, and leave the executor as it was before its first call."""

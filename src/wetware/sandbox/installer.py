@@ -419,8 +419,8 @@ def _with_advice(finding: Finding, pinned: Collection[str]) -> str:
         advice = f"wetware's extra `{finding.extra}` provides it, which only the operator can install"
     elif finding.usable and finding.kind in {Kind.NATIVE, Kind.VERSION}:
         advice = advice or _advice_on_versions(finding, pinned)
-    place = " that cannot run in this sandbox" * (finding.kind is Kind.NATIVE)
-    return "; ".join(filter(None, (f"{finding}{place}", advice)))
+    problem = str(finding).replace("has native code", "has native code that cannot run in this sandbox")
+    return "; ".join(filter(None, (problem, advice)))
 
 
 def _advice_on_versions(finding: Finding, pinned: Collection[str]) -> str:

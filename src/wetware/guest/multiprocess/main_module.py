@@ -24,10 +24,13 @@ from multiprocessing.context import get_spawning_popen, set_spawning_popen
 from multiprocessing.reduction import ForkingPickler
 from typing import Final, NoReturn
 
-__all__ = ["Call", "PoolCopy", "dumps"]
+__all__ = ["LOAD_FAILURE", "Call", "PoolCopy", "dumps", "load_for_worker"]
 
 _Names = dict[str, object]
 _Reduced = tuple[object, ...]
+
+LOAD_FAILURE: Final[list[str]] = []
+"""In a worker of a `Pool`, why it could not load its copy. Each of its tasks fails with that."""
 
 _MAIN_NAMES: Final = ("__main__", "__mp_main__")
 """A web application has the second."""
@@ -78,7 +81,15 @@ def _new_function(
 
 
 def _new_class(kind: type, name: str, bases: tuple[type, ...], body: _Names) -> type:
-    return types.new_class(name, bases, {"metaclass": kind}, lambda names: names.update(body))
+    # The program's `__init_subclass__` has run in the parent, and may need variables that are not set yet.
+    own = {each for base in bases for each in base.__mro__ if each.__module__ in _MAIN_NAMES}
+    hooks = {each: hook for each in own if (hook := vars(each).get("__init_subclass__"))}
+    for each in hooks:
+        del each.__init_subclass__
+    created = types.new_class(name, bases, {"metaclass": kind}, lambda names: names.update(body))
+    for each, hook in hooks.items():
+        _set_attributes(each, {"__init_subclass__": hook})
+    return created
 
 
 def _new_cell() -> types.CellType:
@@ -280,17 +291,34 @@ def _hash_of(name: str) -> int | None:
     return _Survey(variables[name]).hash if name in variables else None
 
 
-def _load_for_worker(content: bytes) -> object:
+def load_for_worker(content: bytes) -> object:
+    """Set up a pool's worker, and unpickle what its parent has sent."""
     sys.modules["__mp_main__"] = sys.modules["__main__"]
     if isinstance(sys.stdout, io.TextIOWrapper):  # a pool may keep its workers, or kill them
         sys.stdout.reconfigure(line_buffering=True)
     return pickle.loads(content)  # noqa: S301 - from the parent
 
 
-class PoolCopy:
-    """The copy of `__main__` that is made for a pool's first worker, and given to all the others."""
+def _load_or_note_failure(content: bytes) -> object:
+    try:
+        return load_for_worker(content)
+    except Exception as error:  # noqa: BLE001 - the callers receive it
+        LOAD_FAILURE.append(
+            f"a worker cannot rebuild its copy of the main module ({error!r}): move the definition that "
+            "causes this to another module"
+        )
+        return ()
 
-    def __init__(self) -> None:
+
+class PoolCopy:
+    """The copy of `__main__` that is made for a pool's first worker, and given to all the others.
+
+    Args:
+        replaces_workers: Whether the pool would for ever replace workers that fail to load it.
+    """
+
+    def __init__(self, *, replaces_workers: bool = False) -> None:
+        self._load = _load_or_note_failure if replaces_workers else load_for_worker
         self._content = b""
         self._descriptors: list[int] = []
         self._values: _Names = {}
@@ -298,12 +326,13 @@ class PoolCopy:
 
     def dumps(self, process: object, descriptors: list[int]) -> bytes:
         """Pickle a worker. Pickling adds the descriptors that the child must inherit to `descriptors`."""
+        queues, others = vars(process)["_args"][:2], vars(process)["_args"][2:]
         if not self._content:  # the arguments may refer to the copy, and are the same for all workers
-            self._content, named, self._values = _copy(vars(process)["_args"])
+            self._content, named, self._values = _copy(others)
             self._descriptors = list(descriptors)
             self._hashes = {name: _hash_of(name) for name in named}
         descriptors += self._descriptors
-        vars(process)["_args"] = arguments = Call(_load_for_worker, self._content)
+        vars(process)["_args"] = arguments = Call(operator.add, queues, Call(self._load, self._content))
         return bytes(ForkingPickler.dumps(Call(operator.getitem, (arguments, process), -1)))
 
     def outdated_name(self, call: object, *, with_variables: bool) -> str | None:

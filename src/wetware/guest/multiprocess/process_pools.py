@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.wrapping import wrap_method
 from wetware.guest import host
-from wetware.guest.multiprocess.main_module import Call, PoolCopy
+from wetware.guest.multiprocess.main_module import LOAD_FAILURE, Call, PoolCopy
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -179,10 +179,13 @@ def _call(original: Callable[..., object], pool: object, /, *given: object, **na
 
 def _load_task(job: int, index: int, content: bytes) -> object:
     """Unpickle a task of a `Pool`. An error would end the worker, and its caller would wait for ever."""
+    fail = sys.modules["multiprocessing.pool"]._helper_reraises_exception
+    if LOAD_FAILURE:
+        return job, index, fail, (RuntimeError(LOAD_FAILURE[0]),), {}
     try:
         return reduction.ForkingPickler.loads(content)
     except Exception as error:  # noqa: BLE001 - the caller receives it
-        return job, index, sys.modules["multiprocessing.pool"]._helper_reraises_exception, (error,), {}
+        return job, index, fail, (error,), {}
 
 
 def patch_pool(module: ModuleType) -> None:
@@ -192,7 +195,7 @@ def patch_pool(module: ModuleType) -> None:
     def setup_queues(original: Callable[[], None], pool: Any) -> None:
         original()
         keeper, send = vars(pool).get(_KEEPER) or _PoolKeeper(pool), pool._quick_put
-        keeper.copy = pool._inqueue.wetware_copy = PoolCopy()
+        keeper.copy = pool._inqueue.wetware_copy = PoolCopy(replaces_workers=True)
 
         def put(task: tuple[object, ...] | None) -> None:
             send(task and Call(_load_task, *task[:2], bytes(reduction.ForkingPickler.dumps(task))))

@@ -215,6 +215,10 @@ class Lifecycle:
             self._can_capture(activity) and not (self.uses or activity.connections) and now >= self._retry_at
         )
 
+    def is_sleep_due(self, now: float, activity: Activity) -> bool:
+        """Return whether it has been unused for its idle time."""
+        return not self.uses and now >= self.last_used + self.idle and not activity.connections
+
     def next_action(self, now: float, activity: Activity, after: Action | None = None) -> Action | None:
         """Return the next action of a round, given the previous one. Report each one's outcome first.
 
@@ -237,7 +241,7 @@ class Lifecycle:
         is_changed = self.changed_at is not None
         if is_changed and activity.overlaps:  # if it is still idle afterwards, it sleeps without an upload
             return Action.SAVE
-        if not self.uses and now >= self.last_used + self.idle and not activity.connections:
+        if self.is_sleep_due(now, activity):
             return Action.SLEEP
         if is_changed:
             return Action.SAVE

@@ -499,13 +499,16 @@ class SessionOwner:
                 else:
                     await uninterrupted(self.save(Then.PAUSE, force=force))
 
-    async def save(self, then: Then, *, force: bool = False, or_files: str = "") -> None:
+    async def save(
+        self, then: Then, *, force: bool = False, or_files: str = "", is_checkpoint: bool = False
+    ) -> None:
         """Save the variables and files; or raise, and keep the process running.
 
         Args:
             then: Unless it is `RUN`, the process is ended.
             force: Whether to end threads and subprocesses, instead of raising.
             or_files: A reason to end the process with only its files, if its variables cannot be captured.
+            is_checkpoint: See `RunningInterpreter.snapshot`.
         """
         life = self.life
         save = life.begin_save(time.monotonic())
@@ -514,7 +517,9 @@ class SessionOwner:
             async with self._saving():
                 if life.changed_at is None and (not self.place.has_record or await self._has_changed_files()):
                     life.note_change(save.begun)  # tasks and threads also write between requests
-                snapshot = None if life.changed_at is None else await self.running.snapshot(force=force)
+                snapshot = None
+                if life.changed_at is not None:
+                    snapshot = await self.running.snapshot(force=force, is_checkpoint=is_checkpoint)
                 is_captured = True
                 await self._store(snapshot, then, save)
                 life.saved(save, time.monotonic(), is_last=then is not Then.RUN)
@@ -648,8 +653,11 @@ class SessionOwner:
                 await self.place.publish()
             elif action is Action.SAVE_FILES:
                 await self.save_files()
-            else:
-                await self.save(Then.SLEEP if action is Action.SLEEP else Then.RUN)
+            elif action is Action.SLEEP:
+                await self.save(Then.SLEEP)
+            else:  # a save may also prepare its sleep, which no idle pool prevents
+                is_last = self.life.is_sleep_due(time.monotonic(), self.activity())
+                await self.save(Then.RUN, is_checkpoint=not is_last)
         except WetwareError as error:
             is_busy = error.error_code == SandboxBusyError.error_code
             self.life.failed(action, time.monotonic(), is_busy=is_busy)

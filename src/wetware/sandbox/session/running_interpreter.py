@@ -377,18 +377,25 @@ class RunningInterpreter:
                 )
 
     # --- snapshots
-    async def snapshot(self, *, force: bool = False) -> SavedSession:
-        """Return the state of the process. With `force`, first end the threads and subprocesses."""
-        return await (await self.capture(force=force))()
+    async def snapshot(self, *, force: bool = False, is_checkpoint: bool = False) -> SavedSession:
+        """Return the state of the process.
 
-    async def capture(self, *, force: bool) -> Callable[[], Awaitable[SavedSession]]:
+        Args:
+            force: Whether to first end the threads and subprocesses.
+            is_checkpoint: Whether nobody has asked for it. A thread pool with state then counts as busy.
+        """
+        return await (await self.capture(force=force, is_checkpoint=is_checkpoint))()
+
+    async def capture(
+        self, *, force: bool, is_checkpoint: bool = False
+    ) -> Callable[[], Awaitable[SavedSession]]:
         """Do the part of `snapshot` during which no snippet can run, and return the other part."""
         await self.start_up()
         async with self._lock:
             self.check_alive()
             spent = self.steps.cpu_between_steps  # or regular checkpoints would let a job compute for ever
             try:
-                capture = await self._capture_if_idle()
+                capture = await self._capture_if_idle(is_checkpoint=is_checkpoint)
             except WetwareError as error:
                 if error.error_code != "sandbox-busy" or not (force or self.guest.lacks_background_work):
                     raise
@@ -417,10 +424,10 @@ class RunningInterpreter:
         self.linking = task
         return task
 
-    async def _capture_if_idle(self) -> object:
+    async def _capture_if_idle(self, *, is_checkpoint: bool = False) -> object:
         self.steps.cpu_used = None  # the next snippet must not be charged for the snapshot
         self.watch_cpu(DEFAULT_DEADLINE_SECONDS)
-        prepare = self.steps.streams.send(encode_request({"rest": True}))
+        prepare = self.steps.streams.send(encode_request({"rest": True, "checkpoint": is_checkpoint}))
         return await self.node.sessions.capture_when_idle(self.steps.process, prepare, self.limits)
 
     async def _end_background_work(self, *, force: bool) -> None:
