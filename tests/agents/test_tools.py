@@ -310,4 +310,4 @@ child.join()
     async with interpreter(node, {"record": calls.append}) as python:
         result = await python.run(source)
     assert (result.stdout, calls) == ("ran\n", []), result.stderr
-    assert "a subprocess cannot call the host's functions" in result.stderr
+    assert "a subprocess cannot call the host's function" in result.stderr
