@@ -116,7 +116,7 @@ async def test_native_code_that_writes_through_the_null_result_of_a_failed_alloc
     for ending in ("7", "print(7, flush=True)", "import os; os._exit(0)", *spinning):
         check(await node.run(CARELESS_IMPORT + ending, **more))
     for before, ending in (("", "7"), (buffering, "print(7, flush=True); [7]")):
-        async with node.interpreter(**more) as python:
+        async with node.interpreter(limits={"memory": "256MiB"}, **more) as python:
             result = await python.run(HANDLED_MEMORY_ERROR + "7")
             assert (result.value, result.stdout) == (7, "handled\n")
             check(await python.run(before + CARELESS_IMPORT + ending))
@@ -145,7 +145,7 @@ async def test_exceptions_longjmp_and_weak_symbols_work_in_native_code(node, tmp
         # A destructor throws and catches a double on the way, which must not be reported instead.
         result = await node.run("import _throwing; _throwing.uncaught('own')", packages=packages, **more)
         assert "uncaught C++ exception 8OwnError" in str(result.reason), more
-    async with node.interpreter(packages=packages) as python:
+    async with node.interpreter(packages=packages, limits={"memory": "256MiB"}) as python:
         await python.run(source)
         saved = await python.save()
     async with node.interpreter(start=saved) as python:

@@ -166,7 +166,7 @@ async def test_stopping_node_saves_the_limits_that_the_client_enforces(tmp_path)
         assert await cluster.kept[1].keeper().close() == []
         async with (await cluster.login("ada")).node.interpreter(keep="ada") as resumed:
             saved = await resumed.save()
-            assert (saved.limits.output, saved.step_limits) == (2000, {"cpu": 50})
+            assert (saved.limits.output, saved.step_limits) == (2000, {"cpu": 50, "deadline": 350})
         with contextlib.suppress(WetwareError):
             await python.close()
 

@@ -471,6 +471,7 @@ def test_items_are_bounded_together_and_charged_until_their_streams_end(monkeypa
     with Sandbox(capabilities={"blocks": blocks}) as box:
         assert box.run("kept = [await blocks(), await blocks()]; None").ok
         assert run_in_background(charged) >= 23
+        assert box.run("kept.append(await blocks())").ok
         assert "32 MiB" in box.run("await blocks()").error.message
         assert box.run("await kept[0].aclose()\nkept[0] = await blocks()").ok
         assert box.run("del kept").ok

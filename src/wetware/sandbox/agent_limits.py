@@ -36,7 +36,7 @@ def with_agent_defaults(
         if given.get(name) is None:
             current, maximum = getattr(limits, name), ceiling.get(name)
             value = raised if may_raise and current == DEFAULTS[name] else current
-            found[name] = value if maximum is None else min(value, maximum)
+            found[name] = value if maximum is None or value is None else min(value, maximum)
     return Limits.of(found)
 
 

@@ -77,8 +77,8 @@ class CpuWatch:
         self._measure, self._stop = measure, stop
         # Most watches end before their first measurement, and a timer is much cheaper than a task.
         delay = 0.0 if used is None else allowed / _CORES
-        self._waiting: asyncio.TimerHandle | asyncio.Task[None] = asyncio.get_running_loop().call_later(
-            delay, self._begin, spent, allowed
+        self._waiting: asyncio.TimerHandle | asyncio.Task[None] | None = (
+            asyncio.get_running_loop().call_later(delay, self._begin, spent, allowed)
         )
 
     def _begin(self, spent: float, allowed: float) -> None:
@@ -86,7 +86,9 @@ class CpuWatch:
 
     def cancel(self) -> None:
         """Stop watching."""
-        self._waiting.cancel()
+        if self._waiting is not None:
+            self._waiting.cancel()
+            self._waiting = None  # the cancelled task refers to this object, which would keep the process
 
     async def _watch(self, spent: float, allowed: float) -> None:
         used = delay = 0.0

@@ -83,9 +83,16 @@ def _outermost_file_objects(objects: list[Any]) -> list[Any]:
     return [file for number, file in files.items() if number not in inner]
 
 
+def _is_closed(file: _io._IOBase) -> bool:
+    try:
+        return file.closed
+    except ValueError:  # it is detached, or a paused thread is still creating it
+        return True
+
+
 def _try_flush_or_close(file: Any, finish: Callable[[], object]) -> None:
     try:
-        if not file.closed:
+        if not _is_closed(file):
             finish()
     except BufferError:  # a `BytesIO` that a daemon thread still views; nothing is lost
         pass

@@ -515,7 +515,7 @@ class SessionOwner:
         is_captured = False
         try:
             async with self._saving():
-                if life.changed_at is None and (not self.place.has_record or await self._has_changed_files()):
+                if life.changed_at is None and (not self.place.has_record or await self.changed_files()):
                     life.note_change(save.begun)  # tasks and threads also write between requests
                 snapshot = None
                 if life.changed_at is not None:
@@ -573,8 +573,10 @@ class SessionOwner:
             async with self._saving():
                 await self._store(files, then, None)
 
-    async def _has_changed_files(self) -> bool:
-        return self._is_unsaved(await latest_files(self._files))
+    async def changed_files(self) -> SavedSession | None:
+        """Return the current files with the variables of the last save, or None if that has these files."""
+        files = await latest_files(self._files)
+        return files if self._is_unsaved(files) else None
 
     def _is_unsaved(self, files: SavedSession | None) -> bool:
         return files is not None and differs_from_last_save(self._files, files)
