@@ -15,6 +15,7 @@ import sys
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from traceback import walk_stack
+from types import MethodType
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
@@ -198,12 +199,15 @@ class Leftovers:
             for frame, _ in walk_stack(innermost) if ident != threading.get_ident() else ():
                 if _module_of(frame) in self._modules:
                     found[ident] = f"a thread in {frame.f_code.co_qualname}"
-                elif frame.f_code.co_qualname == _POOL_WORKER and not frame.f_locals["self"].is_idle:
-                    found.setdefault(ident, "a call in a pool")
-        if pools := process_pools():
-            for thread in threading.enumerate():
-                if (keeper := pools.pool_of(thread)) and keeper.has_calls():
-                    found.setdefault(keeper.threads()[0].ident, "a call in a pool")
+        pools = process_pools()
+        for thread in threading.enumerate():
+            # By its target, because a worker that has just started has no frame of its pool yet.
+            target = getattr(thread, "_target", None)
+            is_worker = isinstance(target, MethodType) and getattr(target, "__qualname__", "") == _POOL_WORKER
+            if is_worker and not getattr(getattr(target, "__self__", None), "is_idle", True):
+                found.setdefault(thread.ident or 0, "a call in a pool")
+            elif pools and (keeper := pools.pool_of(thread)) and keeper.has_calls():
+                found.setdefault(keeper.threads()[0].ident, "a call in a pool")
         return found
 
     # --- class attributes
