@@ -321,6 +321,7 @@ async def test_timeout_during_the_decoding_of_a_reply_loses_neither_it_nor_the_s
 
     timeouts = []
     async with Node() as node, node.interpreter() as session:
+        monkeypatch.setattr(steps_of(session).meter, "_in_own_time", False)  # so that it has this one timer
         monkeypatch.setattr(step_meter, "timeout_excluding_approval_waits", timeout)
         monkeypatch.setattr(step_runner, "INTERRUPT_GRACE_SECONDS", 0)
         monkeypatch.setattr(session_streams, "in_steps", late)
