@@ -202,7 +202,8 @@ async def test_session_that_starts_in_a_used_worker_is_saved_and_resumed(imports
         for _ in range(4):  # the worker then has an image of its own
             await node.run("1", isolation="account", imports=imports)
         worker = used[-1]
-        async with node.interpreter(isolation="account", imports=imports) as python:
+        as_in_a_run = {"memory": "256MiB", "descriptors": 64}
+        async with node.interpreter(isolation="account", imports=imports, limits=as_in_a_run) as python:
             await python.run("x = 41")
             saved = await python.save()
         assert used[-1] == worker
