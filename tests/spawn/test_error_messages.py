@@ -100,7 +100,7 @@ def retried():
     raise ValueError(f"failed: {errors[-1]}")
 
 
-def tested():
+def quoting_a_known_error():
     try:
         float(SECRET)
     except ValueError as error:
@@ -127,7 +127,7 @@ def generated():
         (partial(Path("a").relative_to, SECRET), ValueError),
         (raise_again, ValueError),
         (retried, ValueError),
-        (tested, ValueError),
+        (quoting_a_known_error, ValueError),
         (generated, ValueError),
         *(
             (quoting(each), ValueError)

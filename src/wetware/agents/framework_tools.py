@@ -140,7 +140,8 @@ def _from_langchain(tool: _LangChainTool) -> _Function:
         hints, modules = zip(*found_hints or [(object, "")], strict=True)
         result = ResultHint(result.name, typing.Union[hints], modules[0], result.author)  # noqa: UP007 - a value
     if getattr(tool, "handle_tool_error", None) or getattr(tool, "handle_validation_error", None):
-        either = typing.Union[result.hint, str]  # noqa: UP007 - a value; LangChain returns such errors as text
+        members = result.hint, str  # LangChain returns such errors as text
+        either = typing.Union[members]  # type: ignore[valid-type]  # noqa: UP007 - a value
         result = ResultHint(result.name, either, result.module, result.author)
     declare_results(made := call_async if is_async else call, result)
     return made
