@@ -69,9 +69,8 @@ class CustomBuildHook(BuildHookInterface[Any]):
         extras = project.optional_dependencies
         needed: list[str] = []
         if makes_interpreter() and has_tools():
-            needed += [
-                need for need in project.dependencies if need.startswith(("wasmtime", "blake3", "packaging"))
-            ]
+            for_interpreter = ("wasmtime", "blake3", "packaging", "msgpack")
+            needed += [need for need in project.dependencies if need.startswith(for_interpreter)]
             needed += extras["python-guests"]
         if makes_compiled():
             needed += [need for need in extras["dev"] if need.startswith(("mypy", "setuptools"))]

@@ -167,6 +167,7 @@ import time  # noqa: E402
 import typing  # noqa: E402
 import warnings  # noqa: E402
 
+import wetware.base.values.message_pack_library  # noqa: E402 - its C module can only be imported now
 import wetware.guest.actor_warm_up  # noqa: E402 - as the next but two
 import wetware.guest.functions  # noqa: E402 - as the next but one
 import wetware.guest.serving.warm_up  # noqa: E402 - as the next

@@ -3,8 +3,8 @@
 Invariants:
 
 1. The runner depends only on its source files and the builder's release series. Their hash names its files in
-   the user's private cache, so a source change triggers a rebuild. The hash leaves out the library
-   `packaging`, which the build copies: upgrading it must not invalidate the interpreter of a wheel.
+   the user's private cache, so a source change triggers a rebuild. The hash leaves out the modules that
+   the build copies from `packaging` and `msgpack`: an upgrade must not invalidate the interpreter of a wheel.
 2. The builder, componentize-py, runs in a child process in its own directory. Building and compiling
    the component happen once, and take about half a minute on two cores.
 3. The runner's native code is found by the CIDs in its manifest (`interpreter_files.py`), either in the
@@ -59,6 +59,8 @@ if TYPE_CHECKING:
     from wetware.wasm.system.helper_process import Helper
 
 __all__ = [
+    "MESSAGE_PACK_LIBRARY",
+    "MESSAGE_PACK_MODULE",
     "OPTIMIZED_LIBRARY",
     "PACKAGED_INTERPRETER_DIRECTORY",
     "WORKER_CODE_SUFFIX",
@@ -97,7 +99,14 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 WORKER_CODE_SUFFIX: Final = f".worker{CODE_SUFFIX}"
 OPTIMIZED_LIBRARY: Final = Path(__file__).with_name("optimized.library")
 """The library for `patches/optimized_functions.py`."""
+MESSAGE_PACK_LIBRARY: Final = Path(__file__).with_name("message_pack.library")
+"""The C module of `msgpack` (`native/message_pack.py`)."""
+MESSAGE_PACK_MODULE: Final = "wetware.base.values.own_msgpack._own_cmsgpack"
+"""Its name in a guest, for `base/values/message_pack_library.py`."""
 
+_MESSAGE_PACK_PATH: Final = MESSAGE_PACK_MODULE.replace(".", "/")
+_NATIVE_SUFFIX: Final = ".cpython-314-wasm32-wasi.so"
+"""The builder links the files that have this suffix."""
 _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
 _PACKAGE_DIRECTORY: Final = Path(__file__).parent.parent.parent
@@ -412,7 +421,8 @@ def sources() -> dict[str, bytes]:
     check_installation_unchanged()
     app = f"{_RUNNER_DIRECTORY}/app.py"
     found = {"app.py": app, "guest.wit": f"{_RUNNER_DIRECTORY}/guest.wit"}
-    found["_optimized.cpython-314-wasm32-wasi.so"] = str(OPTIMIZED_LIBRARY)  # the builder links such names
+    found[f"_optimized{_NATIVE_SUFFIX}"] = str(OPTIMIZED_LIBRARY)
+    found[_MESSAGE_PACK_PATH + _NATIVE_SUFFIX] = str(MESSAGE_PACK_LIBRARY)
     for room in ("__init__.py", "_moved.py", "errors.py", *_GUEST_SOURCE_PATHS):
         for path in _python_files(f"{_PACKAGE_DIRECTORY}/{room}"):
             if path != app:
@@ -463,7 +473,7 @@ async def _build(files: Mapping[str, bytes]) -> tuple[bytes, bytes]:
             f"{_BUILDER_PACKAGE} {_BUILDER_VERSION_SERIES}, but that package is not installed: {command}"
         )
     with scratch_folder() as scratch:
-        await asyncio.to_thread(lambda: _write_files(Path(scratch), {**files, **_packaging_sources()}))
+        await asyncio.to_thread(lambda: _write_files(Path(scratch), {**files, **_library_sources()}))
         output = Path(scratch, "runner.wasm")
         await _run_builder(Path(scratch), output)
         try:
@@ -474,12 +484,19 @@ async def _build(files: Mapping[str, bytes]) -> tuple[bytes, bytes]:
             raise BrokenError(f"{_BUILDER_PACKAGE} produced no output, and reported no error") from None
 
 
-def _packaging_sources() -> dict[str, bytes]:
-    """Return the modules of the library `packaging`, which replace `guest/own_packaging/`."""
+def _library_sources() -> dict[str, bytes]:
+    """Return the modules of the host's libraries that the interpreter has under private names.
+
+    All of `packaging` replaces `guest/own_packaging/`. Of `msgpack`, its C module imports two.
+    """
     from importlib import resources
 
     modules = (each for each in resources.files("packaging").iterdir() if each.name.endswith(".py"))
-    return {f"source/wetware/guest/own_packaging/{each.name}": each.read_bytes() for each in modules}
+    found = {f"source/wetware/guest/own_packaging/{each.name}": each.read_bytes() for each in modules}
+    folder = f"source/{_MESSAGE_PACK_PATH.rpartition('/')[0]}"
+    for name in "exceptions.py", "ext.py":
+        found[f"{folder}/{name}"] = resources.files("msgpack").joinpath(name).read_bytes()
+    return {**found, f"{folder}/__init__.py": b""}
 
 
 def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:

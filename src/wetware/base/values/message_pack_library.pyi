@@ -1,0 +1,76 @@
+# The package `msgpack` has no types of its own.
+
+import builtins
+from collections.abc import Buffer, Callable
+from typing import NamedTuple, Self, TypedDict, Unpack, type_check_only
+
+class UnpackException(Exception): ...  # noqa: N818 - the library's name
+class BufferFull(UnpackException): ...
+class OutOfData(UnpackException): ...
+class FormatError(ValueError, UnpackException): ...
+class StackError(ValueError, UnpackException): ...
+
+class ExtraData(ValueError):  # noqa: N818 - as above
+    unpacked: object
+    extra: bytes
+
+class ExtType(NamedTuple):
+    code: int
+    data: bytes
+
+class Timestamp:
+    seconds: int
+    nanoseconds: int
+    def __init__(self, seconds: int, nanoseconds: int = 0) -> None: ...
+
+class Packer:
+    def __init__(
+        self,
+        *,
+        default: Callable[[object], object] | None = None,
+        autoreset: bool = True,
+        use_bin_type: bool = True,
+        strict_types: bool = False,
+        unicode_errors: str | None = None,
+        buf_size: int = ...,
+    ) -> None: ...
+    # Without `autoreset`, these three return None, and `bytes` has their output.
+    def pack(self, obj: object) -> builtins.bytes: ...
+    def pack_array_header(self, size: int) -> builtins.bytes: ...
+    def pack_map_header(self, size: int) -> builtins.bytes: ...
+    def reset(self) -> None: ...
+    def bytes(self) -> builtins.bytes: ...
+    def getbuffer(self) -> memoryview: ...
+
+@type_check_only
+class _UnpackOptions(TypedDict, total=False):
+    use_list: bool
+    raw: bool
+    timestamp: int
+    strict_map_key: bool
+    unicode_errors: str | None
+    object_hook: Callable[[dict[object, object]], object] | None
+    object_pairs_hook: Callable[[list[tuple[object, object]]], object] | None
+    list_hook: Callable[[list[object]], object] | None
+    ext_hook: Callable[[int, bytes], object]
+    max_str_len: int
+    max_bin_len: int
+    max_array_len: int
+    max_map_len: int
+    max_ext_len: int
+
+class Unpacker:
+    def __init__(
+        self, *, read_size: int = 0, max_buffer_size: int = ..., **options: Unpack[_UnpackOptions]
+    ) -> None: ...
+    def feed(self, next_bytes: Buffer) -> None: ...
+    def unpack(self) -> object: ...
+    def skip(self) -> None: ...
+    def read_array_header(self) -> int: ...
+    def read_map_header(self) -> int: ...
+    def read_bytes(self, nbytes: int) -> bytes: ...
+    def tell(self) -> int: ...
+    def __iter__(self) -> Self: ...
+    def __next__(self) -> object: ...
+
+def unpackb(packed: Buffer, **options: Unpack[_UnpackOptions]) -> object: ...
