@@ -8,7 +8,7 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
-MAX_MODULES_OF_PROGRAM = 460
+MAX_MODULES_OF_PROGRAM = 462
 MAX_MODULES_OF_FORK_SERVER = 265
 UNUSED_BY_PROGRAM = (
     *("cryptography", "importlib.metadata", "wetware.client", "wetware.cluster", "wetware.features"),

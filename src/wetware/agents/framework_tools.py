@@ -31,7 +31,7 @@ from wetware.errors import LocalError
 from wetware.spawn.calls.decorated import declaring_function
 from wetware.spawn.calls.reply_forms import ResultHint
 from wetware.spawn.calls.shielding import marks_of
-from wetware.spawn.calls.typed import check_not_fixed, declare_results, result_hint_of
+from wetware.spawn.calls.signatures import check_not_fixed, declare_results, result_hint_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterator, Mapping

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from wetware.agents.framework_tools import as_host_function, is_langchain_tool
 from wetware.base.values.declared_fields import conversion_of, mentions
-from wetware.spawn.calls.typed import result_hint_of, signature_and_hints
+from wetware.spawn.calls.signatures import result_hint_of, signature_and_hints
 
 __all__ = ["describe_tool", "signature_text"]
 

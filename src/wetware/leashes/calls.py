@@ -19,7 +19,7 @@ from wetware.base.typed_values.stand_ins import EnumMember, Record
 from wetware.leashes.approvals.question import ELLIPSIS, format_call
 from wetware.spawn.calls.decorated import open_signature
 from wetware.spawn.calls.handles import Placeholder
-from wetware.spawn.calls.typed import signature_and_hints
+from wetware.spawn.calls.signatures import signature_and_hints
 
 if TYPE_CHECKING:
     from inspect import Signature

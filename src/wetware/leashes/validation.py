@@ -17,7 +17,7 @@ from wetware.leashes.rules import HTTP_METHODS, LOWER_CASE_HTTP_METHODS, NeedsAp
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.calls.exports import Exports
-from wetware.spawn.calls.typed import annotated_function
+from wetware.spawn.calls.signatures import annotated_function
 
 if TYPE_CHECKING:
     from wetware.capnp.client import Client

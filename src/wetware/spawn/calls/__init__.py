@@ -6,10 +6,11 @@ guest's proxies go by way of `guest/host_objects.py`. `call_errors.py` builds th
 The callee is served as a `HostObject`. `host_objects.py` has `exported`, and `offered_methods.py` decides
 which methods it offers: those of its own distribution (`distributions.py`). `object_server.py` runs each
 call, within its limits on size and concurrency.
-`argument_reading.py` decodes the arguments, `typed.py` checks them against the type hints, and `callers.py`
-decides in which thread the function runs. `error_replies.py` and `error_messages.py` decide what the caller
-sees of an exception, and `reply_forms.py` converts a result. `shielding.py` marks the functions that a caller
-cannot cancel. `running_calls.py` lets the calls of actors and workers run to their ends, with `waits.py`.
+`argument_reading.py` decodes the arguments. `typed.py` checks them against the type hints that
+`signatures.py` finds, and `constraints.py` has pydantic's part in that. `callers.py` decides in which thread
+the function runs. `error_replies.py` and `error_messages.py` decide what the caller sees of an exception, and
+`reply_forms.py` converts a result. `shielding.py` marks the functions that a caller cannot cancel.
+`running_calls.py` lets the calls of actors and workers run to their ends, with `waits.py`.
 
 A typed argument is built within its sender's memory limit. Before a value of numpy or pandas is built, or its
 library imported, `library_hints.py` checks that the parameter's hint admits it.

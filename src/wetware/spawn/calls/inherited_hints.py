@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, get_args, get_origin
 
 from wetware.base.values.declared_fields import class_of, declared_for, hints_of, specialised, written_hints
 from wetware.spawn.calls.reply_forms import ResultHint
-from wetware.spawn.calls.typed import annotated_function, result_hint_of
+from wetware.spawn.calls.signatures import annotated_function, result_hint_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

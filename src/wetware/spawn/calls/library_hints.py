@@ -19,7 +19,7 @@ from wetware.base.typed_values.unpacking import plain_type_of
 from wetware.base.typed_values.without_libraries import has_replacement
 from wetware.base.values.declared_fields import conversion_of, hints_of, sent_fields, unaliased, written_hints
 from wetware.errors import TypedValueError
-from wetware.spawn.calls.typed import signature_and_hints
+from wetware.spawn.calls.signatures import signature_and_hints
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
