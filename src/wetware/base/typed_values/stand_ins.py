@@ -7,12 +7,13 @@ could take it for one of its hooks, such as `__array_interface__`.
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Self, cast
+from itertools import repeat
+from typing import TYPE_CHECKING, Final, Self, cast
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-__all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name", "unset_keys"]
+__all__ = ["EnumMember", "Record", "Row", "StandIn", "class_name", "fields_of", "records_of", "unset_keys"]
 
 
 class StandIn:
@@ -32,11 +33,14 @@ class Record(StandIn):
     """
 
     __slots__ = ("_class_name", "_unset", "_values")
+    _class_name: str
+    _unset: Sequence[str]
+    _values: dict[str, object]
 
     def __init__(self, name: str, values: dict[str, object], unset: Sequence[str] = ()) -> None:
-        self._unset = unset
-        self._class_name = name
-        self._values = values
+        _set_unset(self, unset)
+        _set_name(self, name)
+        _set_values(self, values)
 
     def __plain__(self) -> dict[str, object]:
         return self._values
@@ -79,6 +83,26 @@ class Record(StandIn):
 
     def __repr__(self) -> str:
         return _describe(self._class_name, self._values.items())
+
+
+# Setting a slot directly is several times faster than through `Record.__setattr__`.
+_set_name: Final = vars(Record)["_class_name"].__set__
+_set_unset: Final = vars(Record)["_unset"].__set__
+_set_values: Final = vars(Record)["_values"].__set__
+
+
+def records_of(name: str, unset: Sequence[str], rows: Sequence[dict[str, object]]) -> list[Record]:
+    """Return a record with a copy of each row."""
+    records = list(map(object.__new__, repeat(Record, len(rows))))
+    any(map(_set_name, records, repeat(name)))
+    any(map(_set_unset, records, repeat(unset)))
+    any(map(_set_values, records, map(dict.copy, rows)))
+    return records
+
+
+def fields_of(records: Iterable[Record]) -> list[dict[str, object]]:
+    """Return the plain form of each record."""
+    return [record._values for record in records]  # noqa: SLF001 - of this file
 
 
 class EnumMember(StandIn):
@@ -144,9 +168,10 @@ class Row(tuple[object, ...]):  # noqa: SLOT001 - its fields are in its `__dict_
         row = cls(items)
         row._class_name = name
         row._fields = fields
+        attributes = vars(row)
         for field, item in zip(fields, row, strict=True):
-            if not field.startswith("_"):
-                vars(row).setdefault(field, item)
+            if field[:1] != "_":
+                attributes.setdefault(field, item)
         return row
 
     def __getitem__(self, key: int | slice | str) -> object:  # type: ignore[override]  # it also takes names

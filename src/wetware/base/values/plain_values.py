@@ -17,7 +17,9 @@ import sys
 from collections import ChainMap, UserDict, UserList, deque
 from collections.abc import ItemsView, KeysView, ValuesView
 from contextlib import suppress
-from functools import partial
+from functools import lru_cache, partial
+from itertools import chain, repeat
+from operator import itemgetter, setitem
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -31,14 +33,16 @@ if __package__:  # otherwise that file's source has already run in this module
     )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     _ImageConverter = Callable[[str, int, int, bytes], object]
+    _Converter = Callable[..., object]
     _Rebuilder = Callable[..., object]
+    _Fields = Mapping[str, tuple[str, Declared | None]]
 
 __all__ = ["MAX_ARRAY_ITEMS", "no_images", "pack_image", "to_plain", "to_sendable", "unpack_images"]
-__all__ += ["IMAGE_KEY"]
-__all__ += ["DecimalText", "as_built_in", "convert_record", "is_image", "is_instance_of", "marking_decimals"]
+__all__ += ["IMAGE_KEY", "are_flat", "has_fields", "is_plain_dataclass", "sent_rows", "set_column"]
+__all__ += ["DecimalText", "as_built_in", "convert_records", "is_image", "is_instance_of", "marking_decimals"]
 
 MAX_ARRAY_ITEMS: Final = 1 << 19
 MAX_IMAGE_SIDE: Final = 1 << 15
@@ -67,45 +71,132 @@ def as_built_in(value: Any, max_items: int = MAX_ARRAY_ITEMS) -> Any:
     return value
 
 
-def _dump(record: Any, names: Iterable[str]) -> object:
-    """Return a record's fields. Only pydantic knows all that a model excludes or masks."""
-    kind: type = type(record)
+@lru_cache(256)
+def has_fields(kind: type) -> bool:
+    """Return whether a class is a dataclass or a model that is sent as its fields."""
+    return conversion_of(kind) in {"model", "dataclass"} and not is_root_model(kind)
+
+
+@lru_cache(256)
+def is_plain_dataclass(kind: type) -> bool:
+    """Return whether a class is a dataclass of which no serializer can change a field."""
+    return conversion_of(kind) == "dataclass" and "__pydantic_serializer__" not in vars(kind)
+
+
+def set_column(rows: Sequence[dict[str, object]], key: str, column: Sequence[object]) -> None:
+    """Give each row its item of a column."""
+    any(map(setitem, rows, repeat(key), column))
+
+
+def are_flat(rows: Iterable[dict[Any, object]]) -> bool:
+    """Return whether dictionaries have only scalars as values."""
+    return _SCALAR_TYPES.issuperset(map(type, chain.from_iterable(map(dict.values, rows))))
+
+
+def sent_rows(
+    records: Sequence[object], fields: _Fields
+) -> tuple[list[dict[str, object]], dict[str, Declared | None]]:
+    """Return each record's fields, without secrets, and the hints of the keys that have more than scalars."""
+    pairs = [(name, key) for name, (key, _) in fields.items()]
+    rows = [{key: getattr(record, name) for name, key in pairs} for record in records]
+    nested: dict[str, Declared | None] = {}
+    for key, inner in () if are_flat(rows) else dict(fields.values()).items():
+        if not _SCALAR_TYPES.issuperset(map(type, map(itemgetter(key), rows))):
+            nested[key] = inner
+            kinds = {row[key].__class__ for row in rows}
+            for row in rows if "secret" in map(conversion_of, kinds) else ():
+                if conversion_of(row[key].__class__) == "secret":
+                    del row[key]
+    return rows, nested
+
+
+@lru_cache(256)
+def _dump_options(kind: Any) -> dict[str, bool]:
+    option = "exclude_computed_fields"  # since 2.12
+    is_known = option in (kind.__pydantic_serializer__.to_python.__text_signature__ or "")
+    return {"by_alias": False, "warnings": False} | ({option: True} if is_known else {})
+
+
+def _dumps(records: Sequence[Any], names: Iterable[str]) -> list[object]:
+    """Return the fields of records of one class. Only pydantic knows all that a model excludes or masks."""
+    kind: type = type(records[0])
     if "_sa_class_manager" in vars(kind):  # after a commit, SQLModel dumps only the fields that were read
-        for name in names:
-            getattr(record, name)
+        for record in records:
+            for name in names:
+                getattr(record, name)
     if "__pydantic_serializer__" in vars(kind):
-        dump, option = record.__pydantic_serializer__.to_python, "exclude_computed_fields"  # since 2.12
-        options = {option: True} if option in (dump.__text_signature__ or "") else {}
-        return dump(record, by_alias=False, warnings=False, **options)
+        dump, options = records[0].__pydantic_serializer__.to_python, _dump_options(kind)
+        return [dump(record, **options) for record in records]
     if conversion_of(kind) == "model":
-        return record.dict()["__root__"] if "__root__" in record.__fields__ else record.dict()
-    return {name: getattr(record, name) for name in names}
+        return [each.dict()["__root__"] if "__root__" in each.__fields__ else each.dict() for each in records]
+    return [{name: getattr(record, name) for name in names} for record in records]
+
+
+def _keep_sent_column(
+    values: Sequence[object],
+    dumps: Sequence[Any],
+    declared: Declared | None,
+    convert: _Converter,
+    rebuild: _Rebuilder,
+) -> Sequence[object]:
+    """Like `_keep_sent_fields`, for several values and their dumps."""
+    kinds: set[type] = set(map(type, values))
+    if kinds <= _SCALAR_TYPES and _SCALAR_TYPES.issuperset(map(type, dumps)):
+        return dumps
+    is_one_record = len(kinds) == 1 and has_fields(kinds.pop()) and set(map(type, dumps)) == {dict}
+    if is_one_record and (len(dumps) == 1 or len(set(map(tuple, dumps))) == 1):
+        return _keep_sent_records(values, dumps, declared, convert, rebuild)
+    pairs = zip(values, dumps, strict=True)
+    return [_keep_sent_fields(value, dumped, declared, convert, rebuild) for value, dumped in pairs]
+
+
+def _keep_sent_records(
+    records: Sequence[object],
+    dumps: Sequence[dict[str, object]],
+    declared: Declared | None,
+    convert: _Converter,
+    rebuild: _Rebuilder,
+) -> list[object]:
+    """Like `_keep_sent_fields`, for records of one class whose dumps have the same keys."""
+    kind: type = type(records[0])
+    chosen, fields = (declared or declared_as(kind)).fields_of_record(kind)
+    if dumps[0].keys() != fields.keys():
+        if not all(hasattr(each, name) for name in dumps[0] if name not in fields for each in records):
+            raise ValueError("a serializer has renamed the fields")
+        fields = {name: field for name, field in fields.items() if name in dumps[0]}
+    given, nested = sent_rows(records, fields)
+    rows = [{key: dump[name] for name, (key, _) in fields.items()} for dump in dumps]
+    for key, inner in dict(fields.values()).items() if nested or not are_flat(rows) else ():
+        if key in nested or not _SCALAR_TYPES.issuperset(map(type, map(itemgetter(key), rows))):
+            sent, values = [], []
+            for row, own in zip(rows, given, strict=True):
+                if key in own:
+                    sent.append(row)
+                    values.append(own[key])
+                else:
+                    del row[key]
+            column = _keep_sent_column(values, [row[key] for row in sent], inner, convert, rebuild)
+            set_column(sent, key, column)
+    return list(map(rebuild, repeat(chosen), rows, records))
 
 
 def _keep_sent_fields(
-    value: Any, dumped: object, declared: Declared | None, convert: Callable[..., object], rebuild: _Rebuilder
+    value: Any, dumped: object, declared: Declared | None, convert: _Converter, rebuild: _Rebuilder
 ) -> object:
-    """Reduce the dump of a value to `sent_fields`, at every depth. See `convert_record`."""
+    """Reduce the dump of a value to `sent_fields`, at every depth. See `convert_records`."""
     kind: type = type(value)
     if type(dumped) in _SCALAR_TYPES and not is_root_model(kind):
         return dumped if kind in _SCALAR_TYPES else rebuild(value, dumped)
     if dumped is value:
         return convert(value, declared=declared)
     if conversion_of(kind) in {"model", "dataclass"}:
-        chosen, fields = (declared or declared_as(kind)).fields_of_record(kind)
+        if isinstance(dumped, dict) and not is_root_model(kind):
+            return _keep_sent_records([value], [dumped], declared, convert, rebuild)[0]
+        _, fields = (declared or declared_as(kind)).fields_of_record(kind)
         if is_root_model(kind):
             for name, (_, inner) in fields.items():
                 return _keep_sent_fields(getattr(value, name), dumped, inner, convert, rebuild)
             return value  # its only field is hidden
-        if isinstance(dumped, dict):
-            if not all(name in fields or hasattr(value, name) for name in dumped):
-                raise ValueError("a serializer has renamed the fields")
-            sent = {
-                key: _keep_sent_fields(item, dumped[name], inner, convert, rebuild)
-                for name, (key, inner) in fields.items()
-                if name in dumped and conversion_of((item := getattr(value, name)).__class__) != "secret"
-            }
-            return rebuild(chosen, sent, value)
     original = value
     if not isinstance(value, dict | list | tuple):  # or a deque would hide its records from the rules below
         value = as_built_in(value)
@@ -122,11 +213,10 @@ def _keep_sent_fields(
     if isinstance(value, list | tuple) and isinstance(dumped, list | tuple) and len(value) == len(dumped):
         if declared and declared.takes_as_record(value):
             return convert(value, declared=declared)
-        listed = declared.items_of(value) if declared else [(item, None) for item in value]
-        reduced = [
-            _keep_sent_fields(item, dumped[at], inner, convert, rebuild)
-            for at, (item, inner) in enumerate(listed)
-        ]
+        reduced: list[object] = []
+        for run, inner in declared.items_of(value) if declared else [(value, None)]:
+            dumps = dumped[len(reduced) : len(reduced) + len(run)]
+            reduced += _keep_sent_column(run, dumps, inner, convert, rebuild)
         return rebuild(original, reduced)
     items = (
         dumped.values() if isinstance(dumped, dict) else dumped if isinstance(dumped, list | tuple) else ()
@@ -136,20 +226,55 @@ def _keep_sent_fields(
     return convert(dumped, declared=declared if isinstance(value, dict | set | frozenset) else None)
 
 
-def convert_record(
-    record: Any, declared: Declared | None, convert: Callable[..., object], rebuild: _Rebuilder
-) -> object:
-    """Return the sent fields of a dataclass or model, or else the record. Raises `HintMismatchError`.
+def convert_records(
+    records: Sequence[object], declared: Declared | None, convert: _Converter, rebuild: _Rebuilder
+) -> Sequence[object]:
+    """Return the sent fields of dataclasses or models of one class, or else `records`.
 
     `convert` gets each remaining value and its `declared`. `rebuild` gets each container or the class by
     which a record is sent, the dict or list of its converted parts, and for a record its instance.
+    Raises `HintMismatchError`.
     """
-    declared = declared or declared_as(record.__class__)
+    kind: type = type(records[0])
+    claimed: type = records[0].__class__  # a lazy proxy has that of its record
+    declared = declared or declared_as(claimed)
     try:
-        _, fields = declared.fields_of_record(type(record))
-        return _keep_sent_fields(record, _dump(record, fields), declared, convert, rebuild)
+        chosen, fields = declared.fields_of_record(kind)
+        if not is_plain_dataclass(kind):
+            return _keep_sent_column(records, _dumps(records, fields), declared, convert, rebuild)
+        rows, nested = sent_rows(records, fields)
+        for key, inner in nested.items():
+            for row in rows:
+                if key in row:
+                    row[key] = convert(row[key], declared=inner)
+        return list(map(rebuild, repeat(chosen), rows, records))
     except AttributeError, TypeError, ValueError:  # their messages could show hidden fields
-        return record
+        return records
+
+
+def _plain_records(
+    records: Sequence[object], max_items: int, image: _ImageConverter, declared: Declared | None
+) -> Sequence[object]:
+    """Like `convert_records`, but return a `HintMismatchError` in place of a single record."""
+    convert = partial(to_plain, max_items=max_items, image=image)
+    try:
+        return convert_records(records, declared, convert, lambda _original, parts, _record=None: parts)
+    except HintMismatchError as error:
+        return [error.with_traceback(None)] if len(records) == 1 else records
+
+
+def _plain_items(
+    items: Sequence[object], max_items: int, image: _ImageConverter, declared: Declared | None
+) -> list[object] | None:
+    """Convert the items of a list together. Return None if they are not alike, or if any is refused."""
+    kinds: set[type] = set(map(type, items))
+    if kinds <= _SCALAR_TYPES:
+        return list(items)
+    kind = kinds.pop()
+    if kinds or not has_fields(kind) or issubclass(kind, (list, tuple, dict, str, int, float, bytes)):
+        return None
+    plain = _plain_records(items, max_items, image, declared)
+    return None if plain is items and len(items) > 1 else list(plain)
 
 
 def _convert_declared(value: object, max_items: int, image: _ImageConverter, declared: Declared) -> object:
@@ -158,7 +283,11 @@ def _convert_declared(value: object, max_items: int, image: _ImageConverter, dec
         return value.copy()  # a shortcut
     try:
         if isinstance(value, list | tuple) and not declared.takes_as_record(value):
-            return [to_plain(item, max_items, image, inner) for item, inner in declared.items_of(value)]
+            items: list[object] = []
+            for run, inner in declared.items_of(value):
+                plain = _plain_items(run, max_items, image, inner)
+                items += plain or [to_plain(item, max_items, image, inner) for item in run]
+            return items
         parts = declared.entries_of(value)
     except HintMismatchError as error:
         return error.with_traceback(None)
@@ -198,11 +327,7 @@ def _convert_object(value: Any, max_items: int, image: _ImageConverter, declared
                 return sorted(items)
             return sorted(items, key=repr)
         case "model" | "dataclass":
-            convert = partial(to_plain, max_items=max_items, image=image)
-            try:
-                return convert_record(value, declared, convert, lambda _original, parts, _record=None: parts)
-            except HintMismatchError as error:
-                return error.with_traceback(None)
+            return _plain_records([value], max_items, image, declared)[0]
     return value
 
 
@@ -234,7 +359,9 @@ def to_plain(
     if isinstance(value, list | tuple):
         if _SCALAR_TYPES.issuperset(map(type, value)):
             return list(value)
-        return [to_plain(item, max_items, image) for item in value]
+        first: type = type(value[0])
+        plain = _plain_items(value, max_items, image, None) if has_fields(first) else None
+        return plain or [to_plain(item, max_items, image) for item in value]
     if isinstance(value, dict):
         converted = {
             key if type(key) is str else _to_plain_dict_key(key, max_items, image): (

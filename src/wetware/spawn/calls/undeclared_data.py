@@ -17,8 +17,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import lru_cache
 from itertools import chain, islice, repeat
-from operator import methodcaller
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias, cast
 
 from wetware.base.typed_values.packing import SCALAR_TYPES
 from wetware.base.values.declared_fields import (
@@ -115,6 +114,9 @@ class Outline:
             yield len(batch)
             if SCALAR_TYPES.issuperset(kinds := set(map(type, batch))):
                 continue
+            if kinds == {dict}:
+                yield from self._checking_mappings(cast("list[dict[object, object]]", batch), path)
+                continue
             if mappings := [each for each in batch if isinstance(each, dict)]:
                 yield from self._checking_mappings(mappings, path)
             if len(mappings) < len(batch):
@@ -127,11 +129,11 @@ class Outline:
                     )
 
     def _checking_mappings(self, rows: list[dict[object, object]], path: str) -> Steps[None]:
-        values = chain.from_iterable(map(methodcaller("values"), rows))
+        values = chain.from_iterable(map(dict.values, rows))
         if ... in self._hints:
             yield from self._part(...).checking_all(values, f"{path}[*]")
             return
-        if not all(map(self._keys.issuperset, rows)):
+        if not self._keys.issuperset(chain.from_iterable(rows)):
             raise undeclared(f"the keys or fields of {path}")
         if SCALAR_TYPES.issuperset(map(type, values)):  # a shortcut
             return
