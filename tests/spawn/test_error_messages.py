@@ -17,6 +17,7 @@ import pytest
 from tool_calls import call_tool, tools_with
 
 from wetware import Proxy, exported, run
+from wetware.spawn.calls.error_messages import Author
 
 SECRET = "CANARY"
 HIDDEN = "the host's function has failed; see the host's log for the cause"
@@ -211,6 +212,20 @@ async def test_listed_class_passes_unless_it_quotes_a_hidden_error():
     for quote, message in (str, "see the host's log"), (lambda _: "sold out", "SoldOutError: sold out"):
         with pytest.raises(RuntimeError, match=message):
             await call_tool(tools_with(quoting(quote, SoldOutError), reported_errors=[SoldOutError]))
+
+
+@pytest.mark.parametrize(
+    ("count", "message", "is_shown"),
+    [
+        (9_000, "some rows failed", True),
+        (9_000, f"{SECRET} 8999", False),
+        (200_000, "some rows failed", False),
+    ],
+)
+def test_message_with_a_large_group_is_shown_only_if_all_causes_were_compared(count, message, is_shown):
+    error = SoldOutError(message)
+    error.__cause__ = ExceptionGroup("rows", [OSError(f"{SECRET} {number:04}") for number in range(count)])
+    assert Author("load", __name__, (SoldOutError,)).shows(error) is is_shown
 
 
 async def test_errors_about_the_arguments_pass_unless_a_library_has_made_them(library):
