@@ -51,6 +51,7 @@ MODULES = (
     "capnp/rpc/core/encode.py",
     "capnp/rpc/core/exports.py",
     "capnp/rpc/core/flow_control.py",
+    "capnp/rpc/core/frames.py",
     "capnp/rpc/core/imports.py",
     "capnp/rpc/core/layout.py",
     "capnp/rpc/core/local.py",

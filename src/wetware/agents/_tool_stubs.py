@@ -11,16 +11,13 @@ import opcode
 import sys
 import threading
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Generator
     from types import FrameType, ModuleType
 
     from wetware.guest.host_objects import GrantedObject
-
-POLL_INTERVAL_SECONDS: Final = 0.25
-"""How often a waiting call checks whether another thread has read its reply."""
 
 
 def create_stub(
@@ -112,8 +109,9 @@ def _call_blocking(send: GrantedObject, arguments: list[object]) -> object:
     loop: asyncio.AbstractEventLoop | None = asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
     if loop is None or not loop.is_running():
         return asyncio.run(send(*arguments))
-    if (reply := _call_directly(loop, send, arguments)) is not None:
-        return sys.modules["wetware.guest.host_objects"]._decode_reply(reply)  # noqa: SLF001 - of the guest
+    calls = sys.modules.get("wetware.guest.blocking_calls")  # an interpreter before 0.6 lacks it
+    if calls is not None and threading.current_thread() is threading.main_thread():
+        return _result_of(calls.calling(send._name, arguments))  # noqa: SLF001 - of the guest
     # Another thread can use the RPC connection while this one blocks the loop (`guest/relay.py`).
     outcome: Future[object] = Future()
 
@@ -129,26 +127,12 @@ def _call_blocking(send: GrantedObject, arguments: list[object]) -> object:
     return outcome.result()
 
 
-def _call_directly(
-    loop: asyncio.AbstractEventLoop, send: GrantedObject, arguments: list[object]
-) -> str | None:
-    """Make a call without running the loop, and return its reply, or None if it needs the RPC connection."""
-    calls = sys.modules.get("wetware.guest.direct_calls")
-    if calls is None or threading.current_thread() is not threading.main_thread():
-        return None
-    proxies = sys.modules["wetware.guest.host_objects"]
-    encoded = proxies.plain_data.encode([arguments, {}])
-    if len(encoded) > proxies.MAX_DIRECT_ARGUMENT_BYTES:
-        return None
-    work = calls.call(loop, send._name, "", encoded.decode())  # noqa: SLF001 - of the guest
+def _result_of(steps: Generator[int, None, object]) -> object:
+    """Run the steps of a call here, where an interrupt can be raised."""
     try:
         while True:
-            awaited = work.send(None)
-            while not awaited.done():
-                calls.host.wait(calls.host.CALL_REPLIES_READY, POLL_INTERVAL_SECONDS)
-                calls._read_replies()  # noqa: SLF001 - as above
+            next(steps)
     except StopIteration as stop:
-        reply: str | None = stop.value
-        return reply
+        return stop.value
     finally:
-        work.close()  # after an interrupt, this cancels the call in the host
+        steps.close()  # after an interrupt, this cancels the call in the host

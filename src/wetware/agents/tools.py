@@ -152,6 +152,7 @@ class _ToolServer(ExportedObject):
 
     __slots__ = ("calls", "reported_errors", "running", "tools")
 
+    TAKES_FRAMES = False  # it finds the tool's name and the images in the JSON
     has_own_place: Final = True
 
     def __init__(self, place: CallPlace, reported_errors: tuple[type[Exception], ...]) -> None:
@@ -163,6 +164,7 @@ class _ToolServer(ExportedObject):
 
     def add(self, name: str, tool: object) -> None:
         self._methods[name], is_shielded = as_host_function(name, tool)
+        self._known.pop(name, None)
         self.shielded = {**self.shielded, name: is_shielded}
         self.tools[name] = tool
 

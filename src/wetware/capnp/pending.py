@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp import hooks
 
-__all__ = ["PendingCall", "Pipeline", "await_or_undo", "set_inline_waiter", "when_done"]
+__all__ = ["PendingCall", "Pipeline", "await_or_undo", "future_unless_done", "set_inline_waiter", "when_done"]
 
 P = TypeVar("P", bound="Pipeline")
 R_co = TypeVar("R_co", covariant=True, bound=StructReader)
@@ -42,6 +42,19 @@ def set_inline_waiter(wait: Callable[[hooks.Answer], object] | None) -> None:
     function (in `rpc/runner.py`) writes a call immediately if there is nothing to batch it with.
     """
     _before_wait_hook[:] = [] if wait is None else [wait]
+
+
+def future_unless_done(answer: hooks.Answer) -> asyncio.Future[None] | None:
+    """Return the future on which a task waits for an answer. A cancelled task must cancel the answer."""
+    if _before_wait_hook and not answer.done:
+        _before_wait_hook[0](answer)
+    if answer.done:
+        return None
+    if answer.is_foreign_thread():
+        raise foreign_thread_error()
+    future = asyncio.get_running_loop().create_future()
+    answer.listen(lambda _: None if future.done() else future.set_result(None))
+    return future
 
 
 class Pipeline:
@@ -90,13 +103,7 @@ class PendingCall(Pipeline, Generic[R_co]):
 
     def __await__(self) -> Generator[Any, None, R_co]:
         answer = self._answer
-        if _before_wait_hook and not answer.done:
-            _before_wait_hook[0](answer)
-        if not answer.done:
-            if answer.is_foreign_thread():
-                raise foreign_thread_error()
-            future = asyncio.get_running_loop().create_future()
-            answer.listen(lambda _: None if future.done() else future.set_result(None))
+        if (future := future_unless_done(answer)) is not None:
             try:
                 yield from future
             except asyncio.CancelledError:

@@ -37,6 +37,13 @@ class ServerBase:
     None means yes for an application's classes, and no for wetware's own and their subclasses.
     """
 
+    TAKES_FRAMES: ClassVar[bool] = False
+    """Whether its handler of `HostObject.call` takes a `CallFrame` like a reader (`rpc/core/frames.py`).
+
+    Such a class also has `answer_frame(frame)`, which returns the call's packed result if nothing must wait.
+    After None, the handler gets the frame.
+    """
+
     def released(self) -> None:
         """Called on the loop when the last reference to this object is released.
 

@@ -3,7 +3,8 @@
 `session.py` is the SDK's entry point, with `process.py` and `cluster.py` for children, `job.py` for jobs, and
 `functions.py`, `call_retries.py`, `missed_events.py` and `wait_deadlines.py` for durable functions.
 `loop.py` is the event loop, and `link.py` the RPC connection, whose first call is `Terminal.login`.
-`host_objects.py` calls granted functions, if possible through `direct_calls.py`. `actor_program.py` is the
+`host_objects.py` calls granted functions, and `blocking_calls.py` does without the loop.
+`actor_program.py` is the
 main function of an actor, with `actor_stop.py` for its orderly end, and `failed_tasks.py` for the errors of
 its background tasks. `actor_warm_up.py` prepares it in the snapshot. `keyed.py` is for durable actors, whose
 program is `turns/`, and `attempt.py` for the retries of jobs and turns that call them.

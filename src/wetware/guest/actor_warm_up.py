@@ -84,6 +84,7 @@ class _FakeChannel:
         self._incoming = bytearray()
         vat = Vat(options=Options(keep_alive=0))
         _, self.pipe = vat.pipe(self._receive, lambda: None, offer=offer)
+        self.pipe.peer.read_frames()
 
     def _receive(self, content: bytes | bytearray) -> bool:
         self._incoming += content
@@ -143,6 +144,7 @@ def warm_up() -> None:
     """Run the warm-up. There is neither a real host nor a clock at build time."""
     with (
         _replaced(host, write_eof=lambda: None, wait=lambda _interest, _seconds: 0),
+        _replaced(host.WorkerExchange, open=lambda _exchange: False),
         _replaced(loop.GuestLoop, time=lambda _loop: 0.0),
         _replaced(actor_program, draw_secret=lambda: _SECRET),
     ):

@@ -20,9 +20,9 @@ from wetware.base.guest_protocol.attempts import (
     MAX_HANDLED_ERRORS,
     MAX_HANDLER_CALLS,
 )
-from wetware.base.values import plain_data
-from wetware.errors import LocalError
-from wetware.guest import direct_calls, threads
+from wetware.errors import LocalError, WetwareError
+from wetware.guest import threads
+from wetware.guest.blocking_calls import call_and_block
 from wetware.guest.loop import GuestLoop
 
 if TYPE_CHECKING:
@@ -104,12 +104,12 @@ def _chain(*errors: BaseException | None) -> Iterator[BaseException]:
 
 
 @contextmanager
-def noting_call(checksum: int, log: AbstractContextManager[object]) -> Iterator[None]:
+def noting_call(checksum: Callable[[], int], log: AbstractContextManager[object]) -> Iterator[None]:
     """Note the call that is made in this context, and mark its exception. Also enter its `log`."""
     handlers = _current[0].handlers
     for error in _chain(sys.exception(), _INHERITED.get()):
         entry = handlers.pop(id(error), None) or (error, deque(maxlen=MAX_HANDLER_CALLS))
-        entry[1].append(checksum)
+        entry[1].append(checksum())
         handlers[id(error)] = entry
         if len(handlers) > MAX_HANDLED_ERRORS:  # an exception keeps its frames alive
             del handlers[next(iter(handlers))]
@@ -117,7 +117,7 @@ def noting_call(checksum: int, log: AbstractContextManager[object]) -> Iterator[
         with log:
             yield
     except Exception as raised:
-        vars(raised)[_RAISING_CALL] = checksum
+        vars(raised)[_RAISING_CALL] = checksum()
         raise
 
 
@@ -143,7 +143,8 @@ def finish(*, has_failed: bool) -> None:
     handlers = [list(calls) for calls in (*attempt.causes, *cancelled)][:MAX_HANDLED_ERRORS]
     report = [handlers, attempt.failed_calls[:MAX_HANDLER_CALLS], attempt.has_given_up]
     if any(report):
-        direct_calls.call_and_block(ATTEMPT_GRANT, plain_data.encode([report, {}]))
+        with suppress(WetwareError):  # it may not be granted
+            call_and_block(ATTEMPT_GRANT, *report)
 
 
 # --- withheld calls
@@ -187,7 +188,7 @@ def _is_idle(loop: asyncio.AbstractEventLoop, withheld: set[object]) -> bool:
     """Return whether nothing but the withheld calls, or their own timeouts, can wake the program."""
     from wetware.guest.http_connections import describe_idle_connection  # most programs never need it
 
-    if not isinstance(loop, GuestLoop) or loop.has_open_questions or loop.is_waiting_for_replies:
+    if not isinstance(loop, GuestLoop) or loop.has_open_questions:
         return False
     timers: list[asyncio.TimerHandle] = vars(loop)["_scheduled"]
     owners = [getattr(each._callback, "__self__", None) for each in timers if not each.cancelled()]  # type: ignore[attr-defined]  # noqa: SLF001 - private to asyncio

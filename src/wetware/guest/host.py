@@ -94,8 +94,6 @@ else:
     from wit_world.imports import threads as _threads
 
 __all__ = [
-    "CALL_REPLIES_DESCRIPTOR",
-    "CALL_REPLIES_READY",
     "CHANNEL_DESCRIPTOR",
     "FILES_ACCESSED_FLAG",
     "FILES_OPEN_FLAG",
@@ -112,8 +110,8 @@ __all__ = [
     "WRITE_REFUSED",
     "OutsideSandboxError",
     "ProcessStart",
+    "WorkerExchange",
     "call_object",
-    "cancel_call",
     "changed_files",
     "control_process",
     "describe_threads",
@@ -123,7 +121,6 @@ __all__ = [
     "finish_snippet",
     "forget_inherited_handles",
     "is_in_append_mode",
-    "next_reply",
     "precompiled_code",
     "prepare_for_snapshot",
     "print_bytes",
@@ -160,8 +157,6 @@ _MAX_PRINT_BYTES: Final = 128 << 10
 STDIN: Final = 0
 CHANNEL_DESCRIPTOR: Final = 1 << 30
 """The pseudo-descriptor by which the event loop refers to the stream to the host."""
-CALL_REPLIES_DESCRIPTOR: Final = CHANNEL_DESCRIPTOR + 1
-"""The pseudo-descriptor that is readable while `next_reply` has a reply."""
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -170,7 +165,7 @@ WRITE_REFUSED: Final = 8
 SOCKETS_READY: Final = 16
 REQUESTS_READABLE: Final = 32
 REQUESTS_WRITABLE: Final = 64
-CALL_REPLIES_READY: Final = 128
+_CALL_REPLY_READY: Final = 128
 
 FILES_ACCESSED_FLAG: Final = 1
 FILES_OPEN_FLAG: Final = 2
@@ -207,6 +202,11 @@ _SHORT_BYTES: Final = 4 << 10
 _LONG_BYTES: Final = 256 << 10
 _READ_CHANNEL: Final = 17
 _WRITE_CHANNEL: Final = 18
+_EXCHANGE: Final = 19
+_EXCHANGE_BYTES: Final = 64 << 10
+_CONTENT_OFFSET: Final = bytes.__basicsize__ - 1
+"""The content is a bytes object's last field."""
+_NO_TIMEOUT: Final = 0xFFFF_FFFF
 _REQUEST_WORDS: Final = 10
 _RESULT_WORDS: Final = 3
 
@@ -217,10 +217,43 @@ def _transfer(operation: int, buffer: bytes) -> int | None:
     address, _ = words.buffer_info()
     words[0] = operation
     words[1] = address + _REQUEST_WORDS * words.itemsize
-    words[3] = id(buffer) + bytes.__basicsize__ - 1  # the content is a bytes object's last field
+    words[3] = id(buffer) + _CONTENT_OFFSET
     words[4] = len(buffer)
     _threads.memory_call(address)
     return words[-1] if words[0] == operation else None
+
+
+class WorkerExchange:
+    """Does the work of `write_wait_and_read` with `memory-call`, which only a worker can let wait."""
+
+    def __init__(self) -> None:
+        self._words = words = array("I", [0] * (_REQUEST_WORDS + 1))
+        self._address, _ = words.buffer_info()
+        words[1] = self._address + _REQUEST_WORDS * words.itemsize
+        self._buffer = b""
+
+    def open(self) -> bool:
+        """Return whether this process runs in a worker."""
+        if self.exchange(b"", 0, 0) is None:  # a worker takes any request without a buffer
+            return False
+        self._buffer = bytes(_EXCHANGE_BYTES)  # nothing else sees this object, so the host may change it
+        self._words[5], self._words[6] = id(self._buffer) + _CONTENT_OFFSET, _EXCHANGE_BYTES
+        return True
+
+    def exchange(self, content: bytes, interest: int, seconds: float | None) -> bytes | None:
+        """Return the bytes read, of which there may be none; or None if the call was declined."""
+        words = self._words
+        words[0] = _EXCHANGE
+        words[2] = _NO_TIMEOUT if seconds is None else min(max(0, int(seconds * 1e6)), _NO_TIMEOUT - 1)
+        words[3] = id(content) + _CONTENT_OFFSET
+        words[4] = len(content)
+        words[7] = interest
+        _threads.memory_call(self._address)
+        if words[0] != _EXCHANGE:
+            return None
+        size = words[_REQUEST_WORDS]
+        # A slice of the whole buffer would be the buffer itself.
+        return self._buffer[:size] if size < _EXCHANGE_BYTES else bytes(memoryview(self._buffer))
 
 
 def read_rest(content: bytes) -> bytes:
@@ -291,30 +324,17 @@ def serve(content: bytes, interest: int, seconds: float | None) -> tuple[int, by
     return ord(answer[0]), answer[1:].encode("latin-1")
 
 
-def call_object(
-    number: int, name: str, method: str, arguments: str, interest: int, seconds: float | None
-) -> str | None:
-    """Call a granted object, and wait for its reply.
-
-    The wait also ends when an event in `interest` occurs, or after `seconds`.
-
-    Returns:
-        The reply; "" if `next_reply` will return it; None if the call was not accepted.
-    """
-    timeout = -1 if seconds is None else max(0, int(seconds * 1e9))
-    reply = _host.call_object(number, name, method, arguments, interest, timeout)
+def call_object(name: str, method: str, arguments: str) -> str | None:
+    """In a subprocess, call a granted object. Return its reply (`guest.wit`), or None if it was refused."""
+    reply = _host.call_object(0, name, method, arguments, 0, -1)
+    try:
+        while not reply:  # a signal has ended the wait
+            wait(_CALL_REPLY_READY, None)
+            reply = _host.next_reply().partition(" ")[2]
+    except BaseException:
+        _host.cancel_call(0)
+        raise
     return None if reply == "-" else reply
-
-
-def next_reply() -> tuple[int, str] | None:
-    """Return the number and the reply of an answered call, or None if there is none."""
-    number, _, reply = _host.next_reply().partition(" ")
-    return (int(number), reply) if number else None
-
-
-def cancel_call(number: int) -> None:
-    """Cancel a call of `call_object`, or discard its reply."""
-    _host.cancel_call(number)
 
 
 def _check_errno(written: int) -> int:

@@ -53,7 +53,7 @@ class HostSelector(selectors.BaseSelector):
         descriptor = self._descriptor(fileobj)
         if descriptor in self._keys:
             raise KeyError(f"file descriptor {descriptor} is already registered")
-        if descriptor not in {host.STDIN, host.CHANNEL_DESCRIPTOR, host.CALL_REPLIES_DESCRIPTOR}:
+        if descriptor not in {host.STDIN, host.CHANNEL_DESCRIPTOR}:
             self._sockets.register(descriptor, events)
         key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
         self.update_interest()
@@ -72,8 +72,6 @@ class HostSelector(selectors.BaseSelector):
         for descriptor, key in self._keys.items():
             if descriptor == host.STDIN:
                 interest |= host.STDIN_READABLE
-            elif descriptor == host.CALL_REPLIES_DESCRIPTOR:
-                interest |= host.CALL_REPLIES_READY
             elif descriptor == host.CHANNEL_DESCRIPTOR:
                 interest |= host.READABLE if key.events & selectors.EVENT_READ else 0
                 interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
@@ -122,24 +120,30 @@ class HostSelector(selectors.BaseSelector):
         if self.requests is not None:
             return self._poll_with_requests(self.requests, timeout)
         link = self.link
-        if link is None:
-            ready = host.wait(self.interest, timeout)
-        else:
-            out = link.take_outgoing()
-            if self.link is None:  # a large write has found it closed, and has woken its waiters
-                return []
-            ready, content = host.write_wait_and_read(out, self.interest, timeout)
-            if ready & host.WRITE_REFUSED:
-                link.send([out])
-                return []
-            if ready & host.READABLE:
-                # a clean context: new tasks must not inherit the waiter's
-                self._context.run(link.feed, content + host.read_rest(content))
-            if ready & host.WRITABLE:
-                self._context.run(link.writable)
-            ready &= host.STDIN_READABLE | host.CALL_REPLIES_READY
+        ready = host.wait(self.interest, timeout) if link is None else self.exchange(link, ~0, timeout)
         ready &= ~host.SOCKETS_READY
         return self._events(ready) if ready else []
+
+    def exchange(self, link: GuestLink, mask: int, timeout: float | None) -> int:
+        """Write, wait for the events of `interest` in `mask`, and read. Return those not for `link`."""
+        out = link.take_outgoing()
+        if self.link is None:  # a large write has found it closed, and has woken its waiters
+            return 0
+        interest = self.interest & mask
+        # A clean context: new tasks must not inherit the waiter's.
+        if link.in_worker is not None and (content := link.in_worker(out, interest, timeout)) is not None:
+            if content:
+                self._context.run(link.feed, content)
+            return 0
+        ready, content = host.write_wait_and_read(out, interest, timeout)
+        if ready & host.WRITE_REFUSED:
+            link.send([out])
+            return 0
+        if ready & host.READABLE:
+            self._context.run(link.feed, content + host.read_rest(content))
+        if ready & host.WRITABLE:
+            self._context.run(link.writable)
+        return ready & host.STDIN_READABLE
 
     def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
         """Like `_poll`, but exchange data on the HTTP request stream instead of the RPC channel."""
@@ -167,15 +171,13 @@ class HostSelector(selectors.BaseSelector):
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= ~(host.READABLE | host.WRITABLE)
-        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE | host.CALL_REPLIES_READY
+        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE
         return self._events(ready) if ready else []
 
     def _events(self, ready: int) -> list[_Event]:
         events = []
         if ready & host.STDIN_READABLE:
             events.append((self._keys[host.STDIN], selectors.EVENT_READ))
-        if ready & host.CALL_REPLIES_READY:
-            events.append((self._keys[host.CALL_REPLIES_DESCRIPTOR], selectors.EVENT_READ))
         if ready & (host.READABLE | host.WRITABLE):
             mask = selectors.EVENT_READ if ready & host.READABLE else 0
             mask |= selectors.EVENT_WRITE if ready & host.WRITABLE else 0

@@ -9,6 +9,8 @@ Invariants:
    much, the program pauses while the host takes it, or its other tasks could fill the memory with replies.
 3. The connection ends when either side closes it. Data sent before that is still delivered if the host
    accepts it in time.
+4. A process has one connection, on one event loop. Another loop takes it over only while the first does not
+   run, and has neither calls nor capabilities on it.
 """
 
 from __future__ import annotations
@@ -16,11 +18,14 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.exceptions import DisconnectedError
+from wetware.capnp.rpc.runner import Runner
 from wetware.capnp.rpc.transport import Link, Options
+from wetware.capnp.rpc.vat import Connection, Vat
+from wetware.errors import LocalError
 from wetware.guest import host
 from wetware.schema.host_object_capnp import HostObject
 
@@ -28,10 +33,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.capnp.rpc.core.capability import Cap
-    from wetware.capnp.rpc.runner import Runner
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["HOST_CONNECTION_OPTIONS", "GuestLink"]
+__all__ = ["CONNECTIONS", "HOST_CONNECTION_OPTIONS", "GuestLink", "connected_loop", "link_on"]
 
 HOST_CONNECTION_OPTIONS: Final = Options(
     limits=Limits(
@@ -71,6 +75,7 @@ class GuestLink(Link):
 
     Attributes:
         interest: The channel events to wait for (`host.READABLE`, `host.WRITABLE`).
+        in_worker: `WorkerExchange.exchange`, if the process runs in a worker.
     """
 
     def __init__(
@@ -89,9 +94,44 @@ class GuestLink(Link):
         self._is_host_stalled = False
         self.interest = host.READABLE
         loop.attach_connection(self)
+        exchange = host.WorkerExchange()
+        self.in_worker = exchange.exchange if exchange.open() else None
+        self.peer.connection.takes_frames = True  # an older node refuses this interpreter
+        self.peer.ask_for_frames()
+
+    @property
+    def has_open_calls(self) -> bool:
+        """Whether a call is in flight, and was not cancelled."""
+        connection = self.peer.connection
+        return bool(connection.flow.waiting) or not all(
+            each.done for each in connection.questions.entries.values()
+        )
+
+    @property
+    def has_capabilities(self) -> bool:
+        """Whether either side holds a capability of the other, apart from the granted ones by name."""
+        return bool(self.peer.connection.imports.entries or self.peer.connection.exports.entries)
+
+    def move_to(self, loop: GuestLoop) -> None:
+        """Let the running loop take over the connection (invariant 4). Raises `LocalError`."""
+        if self._loop.is_running() or self.has_open_calls or self.has_capabilities:
+            raise LocalError(
+                "this program is already connected to its host in another event loop: close that loop first"
+            )
+        if not self._is_shut_down:
+            loop.check_no_connection()
+            self._loop.detach_connection(self)
+            loop.attach_connection(self)
+        self._loop = loop
+        self.use_runner(Runner.current())
 
     # --- called by the event loop
-    def take_outgoing(self) -> bytes | bytearray:
+    def handle_queued_messages(self) -> None:
+        """Handle the next messages that are waiting for an iteration of the loop."""
+        if self.peer.held:
+            self._process_queued_messages()
+
+    def take_outgoing(self) -> bytes:
         """Return the bytes to write with the next poll."""
         agenda = self.runner.agenda
         if agenda.due:  # so that releases from this iteration go out in the same write
@@ -103,7 +143,7 @@ class GuestLink(Link):
             super().flush()  # `self.flush` would leave it to this very poll, and so never send it
             return b""
         pieces: list[Any] = encoder.take()
-        return pieces[0] if len(pieces) == 1 else b"".join(pieces)
+        return b"".join(pieces)  # which does not copy a single `bytes`
 
     def feed(self, content: bytes) -> None:
         """Handle received bytes. Empty bytes mean EOF."""
@@ -256,3 +296,23 @@ class GuestLink(Link):
         self.peer.end("this side has closed the connection")
         self.peer.encoder.take()
         self.ended("this side has closed the connection")
+
+
+CONNECTIONS: Final[list[Connection]] = []
+"""This process's connection, once it exists."""
+
+
+def connected_loop() -> GuestLoop | None:
+    """Return the event loop that has the connection, if any."""
+    return cast("GuestLoop", CONNECTIONS[0].link.runner.loop) if CONNECTIONS else None
+
+
+def link_on(loop: GuestLoop) -> GuestLink:
+    """Return the connection for use on the running loop, and open it if necessary. Raises `LocalError`."""
+    if not CONNECTIONS:
+        host.require_sandbox()
+        CONNECTIONS.append(Vat(options=HOST_CONNECTION_OPTIONS).over(lambda *how: GuestLink(loop, *how)))
+    link = cast("GuestLink", CONNECTIONS[0].link)
+    if link.runner.loop is not loop:
+        link.move_to(loop)
+    return link

@@ -14,9 +14,8 @@ Invariants:
    another task.
 5. The RPC connection outlives its loop: after that loop is closed, `new_event_loop` reopens it. So every
    `asyncio.run` of a program can use the granted capabilities.
-6. `add_reader` and `add_writer` support `host.CHANNEL_DESCRIPTOR`, `host.CALL_REPLIES_DESCRIPTOR`, standard
-   input and sockets. The host wakes the loop if any socket is ready, and the loop uses `poll` to find out
-   which (`sockets.py`).
+6. `add_reader` and `add_writer` support `host.CHANNEL_DESCRIPTOR`, standard input and sockets. The host wakes
+   the loop if any socket is ready, and the loop uses `poll` to find out which (`sockets.py`).
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ import signal
 import socket
 import sys
 from collections.abc import Callable, Collection, Mapping
-from threading import get_ident
+from threading import get_ident, main_thread
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.pending import set_inline_waiter
@@ -126,10 +125,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     @property
     def is_waiting_for_host(self) -> bool:
         """Whether the loop is waiting for the reply to a call to the host, or for a socket."""
-        return (
-            bool(self._host.interest & (host.SOCKETS_READY | host.CALL_REPLIES_READY))
-            or self.has_open_questions
-        )
+        return bool(self._host.interest & host.SOCKETS_READY) or self.has_open_questions
 
     @property
     def watched_sockets(self) -> Mapping[int, int]:
@@ -138,16 +134,13 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     @property
     def has_open_questions(self) -> bool:
-        """Whether a call on the RPC connection is in flight."""
-        link = self._host.link
-        return link is not None and bool(
-            link.peer.connection.questions.entries or link.peer.connection.flow.waiting
-        )
+        """Whether a call on the RPC connection is in flight, and was not cancelled."""
+        return self._host.link is not None and self._host.link.has_open_calls
 
     @property
-    def is_waiting_for_replies(self) -> bool:
-        """Whether a direct call (`direct_calls.py`) is in flight."""
-        return bool(self._host.interest & host.CALL_REPLIES_READY)
+    def is_running_in_main_thread(self) -> bool:
+        """Whether the program's main thread is running it."""
+        return bool(self._thread_id == main_thread().ident)  # type: ignore[attr-defined]  # private to asyncio
 
     @property
     def is_reading_stdin(self) -> bool:
@@ -176,24 +169,15 @@ class GuestLoop(asyncio.SelectorEventLoop):
         # that task.
         return task if step is not None and getattr(step._callback, "__self__", None) is task else None  # noqa: SLF001 - private to asyncio
 
-    def blocking_wait_events_and_timeout(self) -> tuple[int, float | None]:
-        """Return the events to watch and the timeout, in seconds, for a task that blocks the loop to wait.
-
-        The timeout is 0 if the loop has anything else to do, or to write.
-        """
-        selector, task = self._host, self._current_task_if_it_may_block()
-        link = selector.link
-        if (
-            task is None
-            or self._ready  # type: ignore[attr-defined]  # private to asyncio
-            or self._stopping
-            or task.cancelling()
-            or selector.requests is not None
-            or selector.interest & host.SOCKETS_READY
-            or (link is not None and link.peer.encoder.pieces)
-        ):
-            return 0, 0
-        return selector.interest, self._seconds_until_timer()
+    def poll_connection(self, seconds: float) -> None:
+        """Wait for the RPC connection alone, and handle its messages. The loop itself does not run."""
+        if (link := self._host.link) is not None:
+            step, self._step = self._step, None  # as in `wait_without_yielding`
+            try:
+                link.handle_queued_messages()
+                self._host.exchange(link, host.READABLE | host.WRITABLE, 0 if link.peer.held else seconds)
+            finally:
+                self._step = step
 
     def wait_without_yielding(self, answer: Answer) -> None:
         """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""

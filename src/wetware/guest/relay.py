@@ -33,6 +33,7 @@ _RPC_MODULE_PREFIXES: Final = (
     "wetware.capnp.",
     "wetware.spawn.calls.exports",
     *(f"wetware.guest.{name}" for name in ("host_objects", "host_selector", "link", "relay", "session")),
+    "wetware.guest.blocking_calls",
 )
 """The modules whose code changes the state of the RPC connection, or of a relayed call."""
 
@@ -99,7 +100,7 @@ class Relay:
 
         Return False if another thread is already running the loop.
         """
-        if not self.lock.acquire(blocking=False):
+        if loop.is_running() or not self.lock.acquire(blocking=False):
             return False
         timer = loop.call_later(LOOP_TIME_SLICE_SECONDS, loop.stop)
         self._is_borrowed = True

@@ -7,8 +7,8 @@
 Invariants:
 
 1. A guest has one connection to its host, and obtains all its capabilities through it. The first `connect`,
-   or the first call of a `granted` object that cannot be made directly, opens it for the lifetime of the
-   process.
+   or the first call of a `granted` object, opens it for the lifetime of the process. Such a call needs no
+   login.
 2. A capability that was not granted is null: looking it up by name raises `NotGrantedError`, and calling it
    raises `LocalError`.
 3. A child receives only what its parent explicitly grants: nothing is inherited.
@@ -32,13 +32,12 @@ from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.guest_protocol.snippet_request import PLAIN_VARIABLE
 from wetware.base.typed_values.calls import IS_PLAIN_PROGRAM
 from wetware.capnp.pending import await_or_undo
-from wetware.capnp.rpc.vat import Connection, Vat
+from wetware.capnp.rpc.vat import Connection
 from wetware.capnp.values import KeptStruct
 from wetware.errors import LocalError, WetwareError
-from wetware.guest.direct_calls import fail_open_calls
-from wetware.guest.host import IN_SUBPROCESS, IN_SUBPROCESS_MESSAGE, require_sandbox
-from wetware.guest.host_objects import GRANTED_HOOKS, GrantedObject, resolve_granted_object
-from wetware.guest.link import HOST_CONNECTION_OPTIONS, GuestLink
+from wetware.guest.host import IN_SUBPROCESS, IN_SUBPROCESS_MESSAGE
+from wetware.guest.host_objects import GrantedObject, resolve_granted_object
+from wetware.guest.link import CONNECTIONS, GuestLink, link_on
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
 from wetware.guest.relay import is_relayed
@@ -308,9 +307,8 @@ async def _call_event_handler(handler: Handler) -> None:
         await answer
 
 
-_connection: Final[list[Connection]] = []
 _host: Final[list[Host]] = []
-"""This process's connection and `Host`, once they exist."""
+"""This process's `Host`, once it has logged in."""
 _logins: Final[dict[asyncio.AbstractEventLoop, asyncio.Event]] = {}
 """For each loop in which a call of a granted object is logging in, an event that is set afterwards."""
 
@@ -376,7 +374,7 @@ def uses_host() -> bool:
 
 def holds_handles() -> bool:
     """Return whether the program has a handle that `forget_host` would break. This visits every object."""
-    if not _connection:
+    if not any(cast("GuestLink", each.link).has_capabilities for each in CONNECTIONS):
         return False
     gc.collect()
     own = {id(each) for host in _host for each in (host.process, host.process.client)}
@@ -388,12 +386,10 @@ def holds_handles() -> bool:
 
 def forget_host(why: str) -> None:
     """Drop the connection after resuming from a snapshot, because the process has a new host."""
-    for connection in _connection:
+    for connection in CONNECTIONS:
         cast("GuestLink", connection.link).drop_connection(why)
-    fail_open_calls(why)
-    _connection.clear()
+    CONNECTIONS.clear()
     _host.clear()
-    GRANTED_HOOKS.clear()  # the new host may not take raw parts
 
 
 async def _find_granted_object(name: str) -> Proxy:
@@ -419,15 +415,8 @@ async def _share_login() -> None:
 
 async def _log_in(seconds: float | None) -> Host:
     loop = cast("GuestLoop", asyncio.get_running_loop())
-    if not _connection:
-        require_sandbox()
-        vat = Vat(options=HOST_CONNECTION_OPTIONS)
-        _connection.append(vat.over(lambda *how: GuestLink(loop, *how)))
-    connection = _connection[0]
-    if connection.link.runner.loop is not loop:
-        raise LocalError(
-            "this program is already connected to its host in another event loop: close that loop first"
-        )
+    link_on(loop)
+    connection = CONNECTIONS[0]
     if not _host:
         # With a callback pending, this task waits in the loop instead of inline. An inline wait would let it
         # resume before tasks that began to log in earlier, and so reorder their calls.

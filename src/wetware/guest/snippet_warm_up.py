@@ -11,7 +11,13 @@ from typing import Any, Final
 
 from wetware.base.guest_protocol import snippet_request
 from wetware.base.values import plain_data
+from wetware.capnp.rpc.core.encode import Encoder
+from wetware.capnp.rpc.core.frames import CallFrame, read_message_or_frame
+from wetware.capnp.rpc.runner import forget_cached_runner
+from wetware.capnp.wire.framer import Framer
+from wetware.capnp.wire.segments import DEFAULT_LIMITS
 from wetware.guest import host
+from wetware.guest.session import forget_host
 from wetware.guest.snippets import SnippetRunner, read_request
 
 __all__ = ["warm_up"]
@@ -40,6 +46,15 @@ _WARM_UP_SNIPPETS: Final[tuple[tuple[str, dict[str, object]], ...]] = (
     ("1 + 1", {}),
     ("1 / 0", {}),
 )
+
+
+def _answer_calls(content: str, _interest: int, _timeout: int) -> str:
+    """Stand in for the host's `exchange`, and answer each call with a number."""
+    replies = Encoder(DEFAULT_LIMITS.message_bytes, bool, bool)  # type: ignore[arg-type]  # it needs no callbacks
+    for message in Framer(DEFAULT_LIMITS, read_message_or_frame).feed(content.encode("latin-1")):
+        if isinstance(message, CallFrame):
+            replies.packed_result(message.number, b"\1")
+    return chr(host.READABLE if replies.pieces else 0) + b"".join(replies.pieces).decode("latin-1")
 
 
 def _run_script(source: str) -> None:
@@ -73,11 +88,13 @@ def _run(source: str, values: dict[str, object], *flags: str) -> None:
     fakes = {
         "request": content.decode,
         "files": int,
-        "call_object": lambda *_: "r1",
+        "exchange": _answer_calls,
+        "writes": len,
         "prints": lambda _descriptor, text: len(text),
     }
     real = {name: getattr(imports, name) for name in fakes}
     vars(imports).update(fakes)
+    open_exchange, host.WorkerExchange.open = host.WorkerExchange.open, lambda _: False  # type: ignore[method-assign, assignment]  # a fake
     sys.stdout = sys.stderr = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", line_buffering=True)
     runner = SnippetRunner()
     try:
@@ -90,6 +107,9 @@ def _run(source: str, values: dict[str, object], *flags: str) -> None:
     finally:
         if main_module is not None:
             sys.modules["__main__"] = main_module
+        forget_host("the warm-up has ended")
+        forget_cached_runner()
+        host.WorkerExchange.open = open_exchange  # type: ignore[method-assign]  # as above
         vars(imports).update(real)
         sys.stdout, sys.stderr = streams
         linecache.cache.pop(snippet_request.SNIPPET_FILENAME, None)

@@ -228,14 +228,10 @@ class Executor:
                 fiber.deadline = deadline_excluding_approval_waits(
                     limits.deadline, _distinct(capabilities.values())
                 )
-                # A trace lists the messages on the connection, so a traced process must send its calls there.
-                if imported or (connect is not None and not plan.trace):
-                    if imported and not program.can_talk:
-                        capabilities = {name: capabilities[name] for name in imported}
-                    if isinstance(fiber, Fiber):
-                        fiber.calls = process.open_direct_calls(capabilities)
-                    elif program.is_component:
-                        fiber.relay_calls(process.open_direct_calls(capabilities), capabilities.keys())
+                if imported:
+                    process.open_import_calls({name: capabilities[name] for name in imported})
+                if isinstance(fiber, Fiber):
+                    fiber.has_grants = bool(imported) or connect is not None
             if channel is not None:
                 # Without a grant, descriptor 3 behaves as on other WASI hosts until the program uses it for
                 # RPC.
@@ -668,16 +664,7 @@ def _imported_capabilities(plan: SpawnPlan, functions: OwnFunctions) -> Collecti
         raise LocalError(
             "the calls of a component's own functions cannot be traced; use a leash with `record`"
         )
-    names = functions.required_capabilities(plan.capabilities or ())
-    if names and plan.isolated is not None:
-        from wetware.wasm.isolation.relayed_calls import MAX_NAMES  # most nodes never need it
-
-        if plan.program.can_talk or len(names) > MAX_NAMES:
-            raise LocalError(
-                f"an isolated component cannot import more than {MAX_NAMES} capabilities, or any together "
-                'with ww:guest/host; remove some of its imports, or pass isolation="shared" if you trust it'
-            )
-    return names
+    return functions.required_capabilities(plan.capabilities or ())
 
 
 def _is_short_lived(fiber: Fiber | IsolatedGuest) -> bool:

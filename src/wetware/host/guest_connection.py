@@ -22,9 +22,10 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, cast
 
 from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, QUEUES, Place, Steps
+from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.limits import NODE_COPIED_POINTERS
 from wetware.capnp.rpc.core.limits import Limits as ConnectionLimits
 from wetware.capnp.rpc.exceptions import FailedError
@@ -47,11 +48,13 @@ from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
 from wetware.spawn.tree_status import TreeStatus
+from wetware.wasm.runtime.fiber import Fiber
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
     from wetware.capnp.client import Client
+    from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.connection import Connection as RpcState
     from wetware.capnp.rpc.memory import Pipe
     from wetware.capnp.rpc.vat import Connection, Vat
@@ -59,7 +62,6 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
-    from wetware.schema.host_object_capnp import GuestCalls_TakeReplyResults_Fields
     from wetware.schema.process_capnp import Events, Process_Server
     from wetware.schema.process_capnp import TreeStatus as WireTreeStatus
     from wetware.wasm.streams.channel import Channel
@@ -124,20 +126,21 @@ class GuestConnection:
 
     Attributes:
         session: the session that the guest's login returns.
-        extra: the session's named capabilities, if they are so many that each login adds them in steps.
+        granted: its named capabilities, which the guest can also call without a login. If they are many,
+            the session lacks them, and each login adds them in steps.
         itself: creates the capability for the guest's own process.
         events: the guest's handler for pause and resume, once it has registered one.
         asked: whether the guest has requested its session.
     """
 
     __slots__ = (
-        "_account",
         "_backpressured",
         "_channel",
         "_closed",
         "_connection",
         "_delivery",
         "_grace",
+        "_is_isolated",
         "_on_traffic",
         "_pause_delivered",
         "_pause_wanted",
@@ -148,7 +151,7 @@ class GuestConnection:
         "_vat",
         "asked",
         "events",
-        "extra",
+        "granted",
         "itself",
         "process",
         "session",
@@ -169,12 +172,12 @@ class GuestConnection:
         # The guest's own report under None, and one for each of its children on other nodes.
         self.trees: dict[object, TreeStatus] = {}
         self.session = session
-        self.extra: Mapping[str, Client | Server] = {}
+        self.granted: Mapping[str, Client | Server] = {}
         self.events: Events | None = None
         self.asked = False
         self.itself = itself
-        self._account = process.account_name
         self._channel = channel
+        self._is_isolated = not isinstance(process.fiber, Fiber)
         self._vat = vat
         self._connection: Connection | None = None
         self._pipe: Pipe | None = None
@@ -193,8 +196,6 @@ class GuestConnection:
     def _on_guest_data(self, content: bytes) -> None:
         for usage in self._usages:
             usage.bytes += len(content)
-        if self.process.direct_calls is not None:
-            self.process.direct_calls.deliver()  # these bytes must not overtake calls that were sent earlier
         pipe = self._pipe
         if pipe is None:
             self._on_traffic = self.process.buffers.add_source(self._held_bytes)
@@ -207,19 +208,20 @@ class GuestConnection:
             pipe.peer.connection.flow.room.max_bytes = _call_bytes_for(self.process.fiber.limits.memory)
             answers = pipe.peer.connection.answers
             answers.watch = self._count_call
-            if self.process.direct_calls is not None:
-                answers.sender = self.process.direct_calls.sender
-            elif (sender := answers.sender) is not None:
-                sender.on_growth = self.process.buffers.add_source(lambda: sender.decoded_bytes)
-                sender.on_cpu, sender.account = self.process.charge_cpu, self._account
-                sender.pid = self.process.pid
-                sender.memory_limit = self.process.fiber.limits.memory
-                sender.wait_for_room = self.process.buffers.wait_for_room
+            assert answers.sender is not None
+            self.process.charge_for(answers.sender)
+            pipe.peer.connection.exports.granted = self._find_granted
+            pipe.peer.read_frames()
             self._pipe = pipe
+        if self._is_isolated:  # these bytes come straight from a socket, and not from a time slice
+            pipe.runner.turns.begin_read()
         if not pipe.feed(content) and not pipe.has_ended:
             self._backpressured = True
             self._channel.pause()
         self._on_traffic(len(content))
+
+    def _find_granted(self, name: str) -> Cap | None:
+        return cast("Cap | None", hook_of(self.granted.get(name)))
 
     @property
     def is_reading_calls(self) -> bool:
@@ -322,7 +324,7 @@ class GuestConnection:
             return
         self._closed = True
         self._channel.close()
-        self.session, self.extra = Session.new(), {}
+        self.session, self.granted = Session.new(), {}
         self.process.offer.set_capability(None)
         self.unregister_event_handler()
         if self._connection is not None:
@@ -436,13 +438,13 @@ class Bootstrap(Terminal_Server, ProcessInit_Server, GuestCalls_Server):
 
     async def login(self, *, account: Signer, context: Any) -> Any:
         self._guest.asked = True
-        if self._guest.extra:
-            return await in_steps_for(context, self._building_session(), len(self._guest.extra))
+        if len(self._guest.granted) >= BRIEF_VALUES:
+            return await in_steps_for(context, self._building_session(), len(self._guest.granted))
         return {"session": self._guest.session}
 
     def _building_session(self) -> Steps[Terminal_LoginResults]:
         yield BRIEF_VALUES  # so that waiting logins allocate nothing
-        results, extra = Terminal_LoginResults.new(session=self._guest.session), self._guest.extra
+        results, extra = Terminal_LoginResults.new(session=self._guest.session), self._guest.granted
         for item, (name, held) in zip(results.session.init_extra(len(extra)), extra.items(), strict=True):
             item.name, item.client = name, held
             yield 1
@@ -463,13 +465,8 @@ class Bootstrap(Terminal_Server, ProcessInit_Server, GuestCalls_Server):
     async def process(self, *, context: Any) -> Any:
         return {"process": self._guest.itself()}
 
-    async def take_reply(self, *, number: int, context: object) -> GuestCalls_TakeReplyResults_Fields:
-        if (calls := self._guest.process.direct_calls) is None:
-            raise FailedError(
-                "this process makes no direct calls: call its capabilities over this connection"
-            )
-        result, raised, message, handles = calls.take_kept_reply(number)
-        return {"result": result, "raised": raised, "message": message, "handles": handles}
+    async def take_reply(self, *, number: int, context: object) -> NoReturn:
+        raise FailedError("this node refuses direct calls, so it keeps no replies")
 
     async def set_idle(self, *, idle: bool, context: object) -> None:
         self._guest.set_idle(is_idle=idle)

@@ -267,11 +267,13 @@ class Guests:
                 trace,
             )
 
-    def _connect(self, plan: SpawnPlan, process: Process) -> None:
-        are_many = len(extra := plan.capabilities or {}) >= BRIEF_VALUES
-        self.attach(process, self.session(process, changed(plan, capabilities=None) if are_many else plan))
-        if are_many and process.connection is not None:
-            process.connection.extra = extra
+    def connect(self, plan: SpawnPlan, process: Process) -> None:
+        """Give a process its connection, with the session and the named capabilities of its plan."""
+        are_many = len(granted := plan.capabilities or {}) >= BRIEF_VALUES
+        session = self.session(process, changed(plan, capabilities=None) if are_many else plan)
+        self.attach(process, session, plan.trace)
+        if process.connection is not None:
+            process.connection.granted = granted
 
     def spawn(
         self,
@@ -299,7 +301,7 @@ class Guests:
         asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
         owner = None if client_session is None else client_session.owner
         plan = changed(plan, by=view.caller, owner=owner, dirs=dirs, capabilities=capabilities)
-        plan = changed(plan, connect=partial(self._connect, plan))
+        plan = changed(plan, connect=partial(self.connect, plan))
         for extension in self.extensions:
             if (process := extension.start_process(plan)) is not None:
                 break

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import socket
 from typing import TYPE_CHECKING, Final
 
@@ -18,6 +17,7 @@ from wetware.wasm.python.program import PythonProgram
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
+    from wetware.host.import_calls import ImportCalls
     from wetware.host.process import Process
     from wetware.wasm.isolation.late_code import LateInterpreter
     from wetware.wasm.loading.loader import Loader
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["sandbox_server_of"]
 
-_REFUSED: Final = "f0the sandbox has no installer, or too many calls to it"
+_REFUSED: Final = "f0the sandbox has no installer"
 """The reply of a failed call (`guest.wit`)."""
 
 
@@ -57,13 +57,17 @@ class _Host:
         self._linker = SandboxLinker(root, loader)
         self.server = SandboxServer(guest, connection, self)
         self._count_traffic = root.buffers.add_source(self.server.held_bytes)
-        self._installer: _InstallerCalls | None = None
+        self._installer: ImportCalls | None = None
 
-    def call_installer(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> None:
+    def call_installer(self, request: bytes, reply: Callable[[str], None]) -> None:
+        from wetware.host.import_calls import ImportCalls  # loads the RPC layer, which most runs do not need
+
         if self._installer is None and (installer := self._root.installer) is not None:
-            self._installer = _InstallerCalls(self._root, installer)
-        if self._installer is None or not self._installer.send(method, arguments, reply):
+            self._installer = ImportCalls(self._root, {INSTALLER_NAME: installer})
+        if self._installer is None:
             reply(_REFUSED)
+        else:
+            self._installer.start(request, reply)
 
     def close(self) -> None:
         if self._installer is not None:
@@ -85,34 +89,3 @@ class _Host:
         linked = await self._linker.link(modules)
         code = await for_account_of(self._root, self._loader.worker_code_cache.get_or_compile(linked))
         return await asyncio.to_thread(interpreter_parts, linked.runner, code, own.runner, recipe)
-
-
-class _InstallerCalls:
-    """Makes the calls of a worker's subprocesses at their root's cost. It is their `Waker` too."""
-
-    def __init__(self, root: Process, installer: object) -> None:
-        from wetware.host.direct_calls import DirectCalls  # loads the RPC layer, which most runs do not need
-
-        self._calls = DirectCalls({INSTALLER_NAME: installer}, root.usages)
-        root.charge_for(self._calls)
-        self._numbers = itertools.count()
-        self._replies: dict[int, Callable[[str], None]] = {}
-
-    def send(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> bool:
-        if not self._calls.send(self, number := next(self._numbers), INSTALLER_NAME, method, arguments):
-            return False
-        self._replies[number] = reply
-        self.wake()
-        return True
-
-    def close(self) -> None:
-        self._calls.close()
-        self._calls.sender.on_cpu = None  # a reference cycle
-        self._replies.clear()
-
-    def wake(self) -> None:
-        while (number := self._calls.oldest_answered_call(self)) is not None:
-            self._replies.pop(number)(self._calls.take_reply(self, number) or "")
-
-    def call_on_loop(self, callback: Callable[[], object]) -> None:
-        asyncio.get_running_loop().call_soon(callback)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, CompletedAwaitable
@@ -30,6 +31,7 @@ from wetware.spawn.options import Role, as_process, with_role
 from wetware.spawn.usage import Usage
 from wetware.wasm.limits import CAPTURE_BUFFER_BYTES
 from wetware.wasm.runtime.fiber import Fiber
+from wetware.wasm.runtime.import_call import ImportCall
 from wetware.wasm.streams.inputs import InputWriter, PipeInput
 from wetware.wasm.streams.outputs import BorrowedOutput, Capture, RetainedOutput
 
@@ -40,10 +42,10 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message_reader import Sender
     from wetware.host.buffer_charge import BufferCharge
-    from wetware.host.direct_calls import DirectCalls
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.handle_charge import HandleCharge, Payer
+    from wetware.host.import_calls import ImportCalls
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.host.web_applications import RunningSite
     from wetware.process.call_stacks import ProcessStack
@@ -57,6 +59,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.streams.waker import Waker
 
 __all__ = ["Process", "granted_by", "new_process_id", "output_not_retained_error"]
 
@@ -93,7 +96,7 @@ class Process:
             "channel",
             "cid",
             "connection",
-            "direct_calls",
+            "import_calls",
             "entry",
             "executor",
             "fiber",
@@ -145,7 +148,7 @@ class Process:
     ) -> None:
         self.executor = executor
         self.connection = None
-        self.direct_calls: DirectCalls | None = None
+        self.import_calls: ImportCalls | None = None
         self.installer: object = (plan.capabilities or {}).get(INSTALLER_NAME)  # for its subprocesses
         self.site = None
         self.granted = granted_by(plan)  # for descriptions, as are the next two
@@ -252,19 +255,25 @@ class Process:
                 self._buffers.close()
         return self._buffers
 
-    def open_direct_calls(self, capabilities: Mapping[str, object]) -> DirectCalls:
-        """Let the process call its capabilities without an RPC connection, until it ends."""
-        from wetware.host.direct_calls import DirectCalls  # loads the RPC layer, which most runs do not need
+    def open_import_calls(self, capabilities: Mapping[str, object]) -> None:
+        """Let a component or a subprocess call these capabilities without a connection, until it ends."""
+        from wetware.host.import_calls import ImportCalls  # loads the RPC layer, which most runs do not need
 
-        self.direct_calls = DirectCalls(capabilities, self.usages)
-        return self.direct_calls
+        calls = self.import_calls = ImportCalls(self, capabilities)
+        if not isinstance(fiber := self.fiber, Fiber):
+            fiber.relay_calls(calls.start)
+            return
+
+        def forward(waker: Waker, request: bytes) -> None:
+            assert fiber.calls is not None
+            waker.call_on_loop(partial(calls.start, request, fiber.calls.on_reply))
+
+        fiber.calls = ImportCall(forward)
 
     def begun(self) -> None:
         """Start adding this process's resource usage to the usage counters of its ancestors."""
         for usage in self.above:
             usage.begun(self.fiber, self.fiber.program.spent_ns)
-        if self.direct_calls is not None:
-            self.charge_for(self.direct_calls)
         if (network := cast("GuestNetwork | None", self.fiber.network)) is not None:
             network.on_traffic = self.buffers.add_source(network.held_bytes)
             self._tls_work = network.tls_work
@@ -272,15 +281,14 @@ class Process:
             self._tls_work.on_cpu = self.charge_cpu
             self._tls_work.on_growth = network.on_traffic
 
-    def charge_for(self, calls: DirectCalls) -> None:
-        """Charge this process for the memory and the CPU time of these calls."""
-        calls.on_traffic = self.buffers.add_source(calls.held_bytes)
-        calls.spare_bytes = self.buffers.room_for_messages
-        calls.sender.on_growth, calls.sender.on_cpu = calls.on_traffic, self.charge_cpu
-        calls.sender.account = self.account_name
-        calls.sender.pid = self.pid
-        calls.sender.memory_limit = self.fiber.limits.memory
-        calls.sender.wait_for_room = self.buffers.wait_for_room
+    def charge_for(self, sender: Sender) -> None:
+        """Charge this process for the memory and the CPU time of that sender's calls."""
+        sender.on_growth = self.buffers.add_source(lambda: sender.decoded_bytes)
+        sender.on_cpu = self.charge_cpu
+        sender.account = self.account_name
+        sender.pid = self.pid
+        sender.memory_limit = self.fiber.limits.memory
+        sender.wait_for_room = self.buffers.wait_for_room
 
     @property
     def account_name(self) -> str | None:
@@ -290,8 +298,8 @@ class Process:
     @property
     def is_reading_calls(self) -> bool:
         """Whether the node is working on one of the process's calls in steps."""
-        if self.direct_calls is not None:
-            return Place.is_taken(self.direct_calls.sender)
+        if self.import_calls is not None and Place.is_taken(self.import_calls.sender):
+            return True
         return self.connection is not None and self.connection.is_reading_calls
 
     def charge_cpu(self, nanoseconds: int) -> None:
@@ -325,15 +333,16 @@ class Process:
         if network is not None and fiber.program.is_component:
             fiber.network = network.for_subprocess(self.usages)
         if root.installer is not None and fiber.program.is_component:
-            fiber.calls = self.open_direct_calls({INSTALLER_NAME: root.installer})
+            self.open_import_calls({INSTALLER_NAME: root.installer})
 
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
         self.installer = None
         self.granted = self.granted.only(())  # or a handle would keep its capabilities alive
-        if self.direct_calls is not None:
-            self.direct_calls.close()
-            self.direct_calls.sender.on_cpu = None  # a reference cycle
+        if self.import_calls is not None:
+            self.import_calls.close()
+            if isinstance(self.fiber, Fiber):
+                self.fiber.calls = None  # a reference cycle
         if self._tls_work is not None:
             self._tls_work.close()
         if self._buffers is not None:

@@ -149,16 +149,16 @@ def _parent_of(process: Process, viewer: Viewer) -> RelatedProcess | None:
 
 def _count_handles_and_calls(process: Process) -> tuple[HandleCounts, CallCounts]:
     allowed = GUEST_CONNECTION_OPTIONS.limits.exports
-    direct = 0 if process.direct_calls is None else process.direct_calls.unanswered_count
+    imported = 0 if process.import_calls is None else len(process.import_calls.open_calls)
     connection = None if process.connection is None else process.connection.rpc_state
     if connection is None:
-        return HandleCounts(0, 0, allowed), CallCounts(0, 0, direct)
+        return HandleCounts(0, 0, allowed), CallCounts(0, 0, imported)
     # This is the node's end of the connection: its exports are what the guest holds.
     handles = HandleCounts(len(connection.exports.entries), len(connection.imports.entries), allowed)
     questions = connection.questions.entries.values()
     running = sum(not each.done and each.interface_id not in _NOT_CALLS for each in questions)
     waiting = sum(each.interface_id not in _NOT_CALLS for each in connection.flow.waiting_calls())
-    return handles, CallCounts(running, waiting, direct + connection.answers.running)
+    return handles, CallCounts(running, waiting, imported + connection.answers.running)
 
 
 def _file_bytes_of(fiber: Fiber) -> int:

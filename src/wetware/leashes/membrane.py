@@ -132,6 +132,8 @@ class OthersMembrane(Membrane):
 
     __slots__ = ("__weakref__", "_prune_at", "addresses", "branches", "first", "sources")
 
+    CHECKS_FRAMES = True
+
     def __init__(
         self,
         check: Check | None,
@@ -342,6 +344,8 @@ class LeashMembrane(Membrane):
     """
 
     __slots__ = ("_methods", "_views", "describe_rules", "others")
+
+    CHECKS_FRAMES = True
 
     def __init__(
         self, check: Check, others: Membrane, interface: Interface, describe_rules: Callable[[], list[str]]

@@ -188,7 +188,7 @@ class ActiveRun:
 
     async def _wait_briefly_for_exit(self) -> ExitReason | None:
         """Return the exit reason if the process ends within `SHORT_RUN_SECONDS`, otherwise None."""
-        if isinstance(self.process, Process) and self.process.direct_calls is not None:
+        if isinstance(self.process, Process) and getattr(self.process.fiber, "has_grants", False):
             self.process.executor.run_now()
         if (ended := self.process.reason) is not None:
             return cast("ExitReason", ended)

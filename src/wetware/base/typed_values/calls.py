@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.typed_values.envelope import Packed
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack
 from wetware.base.values import plain_data
+from wetware.base.values.message_pack import unpack
 from wetware.errors import TypedValueError
 
 if TYPE_CHECKING:
@@ -58,8 +59,11 @@ def take_shape(sent: object) -> Packed | None:
     return None
 
 
-def decode_call(arguments: bytes) -> tuple[list[object], Packed | None]:
+def decode_call(arguments: bytes, *, is_packed: bool = False) -> tuple[list[object], Packed | None]:
     """Decode a call's arguments in one step, and return them with the result of `take_shape`."""
+    if is_packed:
+        sent = cast("list[object]", unpack(arguments))
+        return sent, take_shape(sent)
     if arguments.endswith(_END_WITHOUT_SHAPE):  # a shortcut: that mapping takes longer than all the rest
         sent = plain_data.decode(arguments.removesuffix(_END_WITHOUT_SHAPE) + b",{}]")
         return sent, Packed(sent)

@@ -1,4 +1,6 @@
-"""Takes large bytes and text out of plain data, so that a call or a reply can carry them without encoding.
+"""Takes large bytes and text out of plain data, so that a message can carry them without encoding.
+
+A call with JSON has parts only if it would otherwise exceed its limit. Only 0.5.0 sends a reply with parts.
 
 The plain data has None in the place of each *part*. A *place* is `[PATH, SIZE, IS_TEXT]`, where the path has
 the indexes and keys that lead there. The parts follow each other in the message's field `parts`.
@@ -26,13 +28,18 @@ if TYPE_CHECKING:
     _Container = dict[object, object]
     """A list or a dictionary: both are indexed by a step of a path."""
 
-__all__ = ["MIN_PART_BYTES", "PROBE_ARGUMENTS", "PROBE_INTERFACE_ID", "Split", "find_parts"]
-__all__ += ["restoring_call", "restoring_result", "split_call", "split_result"]
+__all__ = [
+    "MIN_PART_BYTES",
+    "PROBE_INTERFACE_ID",
+    "Split",
+    "restoring_call",
+    "restoring_result",
+    "split_call",
+]
 
 MIN_PART_BYTES: Final = 64 << 10
 PROBE_INTERFACE_ID: Final = 0xC6B2_41D7_5E09_A3F8
-PROBE_ARGUMENTS: Final = b'[[],{"$map":[[null,["parts",[]]]]}]'
-"""The two steps of a probe (`spawn/calls/calls_with_parts.py`). No receiver calls a function for either."""
+"""With a call of this interface, 0.5.0 asks whether to send parts. It carries nothing, and is no method."""
 _SHAPE_NAME: Final = "parts"
 _MAX_DEPTH: Final = 16
 _MAX_SEARCHED_LENGTH: Final = 64
@@ -51,7 +58,7 @@ class Split(NamedTuple):
 
 
 # --- sending ---
-def find_parts(value: object) -> list[_Path]:
+def _find_parts(value: object) -> list[_Path]:
     """Return the paths of the large bytes and texts near the top of a value. Others stay in the JSON."""
     found: list[_Path] = []
     pending: list[tuple[_Path, object]] = [((), [value])]
@@ -81,16 +88,10 @@ def split_call(sent: object) -> Split:
     return Split([positional, {**named, None: [_SHAPE_NAME, places, *own_shape]}], parts)
 
 
-def split_result(value: object) -> Split:
-    """Take the parts out of a result, which is left unchanged."""
-    plain, places, parts = _split(value)
-    return Split([plain, places] if places else value, parts)
-
-
 def _split(value: object) -> tuple[object, list[object], bytes]:
     places: list[object] = []
     parts: list[bytes] = []
-    for path in find_parts(value):
+    for path in _find_parts(value):
         value, part = _without(value, path)
         content = part.encode("utf-8", "surrogatepass") if isinstance(part, str) else cast("bytes", part)
         places.append([path, len(content), isinstance(part, str)])

@@ -29,9 +29,6 @@ from wetware.errors import (
 
 __all__ = [
     "EXCEPTION_KINDS",
-    "FIRST_CALL_WITH_DETAILS",
-    "FIRST_CALL_WITH_HANDLES",
-    "FIRST_CALL_WITH_PARTS",
     "MAX_DETAILS_BYTES",
     "MAX_REASON_LENGTH",
     "UNTRUSTED_DETAILS",
@@ -58,12 +55,6 @@ MAX_DETAILS_BYTES: Final = 256
 NO_DETAILS: Final = "wetware|"
 UNTRUSTED_DETAILS: Final = "wetware|untrusted"
 """Replaces a guest's details. It must not choose an error's code."""
-FIRST_CALL_WITH_DETAILS: Final = 1 << 40
-"""A guest's direct calls from this number on get NUL and the details after a reason. Format 6 uses 1."""
-FIRST_CALL_WITH_HANDLES: Final = 1 << 41
-"""From this number on, the guest takes an extended reply over its connection. Format 12 does not."""
-FIRST_CALL_WITH_PARTS: Final = 1 << 42
-"""From this number on, the guest accepts a reply with raw parts and arrays. Format 13 does not."""
 _MAX_NAME_LENGTH: Final = 64
 _MAX_AMOUNT: Final = 1 << 64
 

@@ -192,6 +192,8 @@ class Membrane:
 
     TRANSPARENT: ClassVar[bool] = False
     """Whether `vat.local` finds objects behind this membrane. Never set it on one that checks calls."""
+    CHECKS_FRAMES: ClassVar[bool] = False
+    """Whether `check` and `done` need no reader for a frame (`core/frames.py`). If not, they get JSON."""
 
     def __init__(
         self,
@@ -251,6 +253,11 @@ class Membrane:
                 return BrokenCap(FailedError(f"the capability is wrapped in more than {MAX_NESTING} proxies"))
             known = self._wrappers[key] = _WrappedCapability(self, cap, depth, inward=inward)
         return known
+
+    @property
+    def passes_frames(self) -> bool:
+        """Whether frames may cross without becoming messages."""
+        return self.CHECKS_FRAMES or self._allowed is not None or (self._check is None and self._done is None)
 
     @property
     def size(self) -> int:
@@ -440,6 +447,9 @@ class _WrappedCapability(Cap):
             return self
         end = inner.resolved()
         return self if end is inner else self.membrane.wrap_or_unwrap(end, inward=self.inward)
+
+    def takes_frames(self) -> bool:
+        return self.membrane.passes_frames and self.inner.resolved().takes_frames()
 
     def home_agenda(self) -> CallbackQueue | None:
         return self.inner.home_agenda()

@@ -30,6 +30,7 @@ from wetware.capnp import client, hooks
 from wetware.capnp.pending import set_inline_waiter
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.capability import Cap
+from wetware.capnp.rpc.core.frames import CallFrame
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.failures import FailureLog
@@ -56,7 +57,6 @@ class Runner:
 
     Attributes:
         agenda: the callback queue of the loop's capabilities.
-        buffer: the read buffer that the loop's connections share; valid only during one read.
         failures: the log of handler failures.
         loop: the event loop.
         turns: batches the connections' writes.
@@ -64,11 +64,11 @@ class Runner:
 
     __slots__ = (
         "__weakref__",
+        "_buffer",
         "_ident",
         "_scheduled",
         "_spare_task",
         "agenda",
-        "buffer",
         "failures",
         "loop",
         "turns",
@@ -79,7 +79,7 @@ class Runner:
         self.agenda = CallbackQueue(self._wake)
         self.agenda.loop = loop
         self.agenda.is_foreign_thread = self._is_foreign_thread
-        self.buffer = memoryview(bytearray(256 << 10))
+        self._buffer: memoryview | None = None
         self._spare_task: HandlerTask | None = None
         self._scheduled = False
         self._ident = threading.get_ident()
@@ -97,6 +97,12 @@ class Runner:
                 runner = _runners[id(loop)] = Runner(loop)
             _cached_runner[0] = runner
         return runner
+
+    def read_buffer(self) -> memoryview:
+        """Return the buffer that the loop's sockets share. Its content is valid only during one read."""
+        if self._buffer is None:  # a guest never needs it
+            self._buffer = memoryview(bytearray(256 << 10))
+        return self._buffer
 
     @property
     def is_on_current_loop(self) -> bool:
@@ -143,10 +149,8 @@ class Runner:
         if method is None:
             call.finish(None, _unknown_method_error(server, call))
             return
-        # Untyped, or compiled code would reject the stand-in for a message that `host/direct_calls.py` sends.
-        content: Any = params
         try:
-            reader = content.reader()
+            reader = params if params.__class__ is CallFrame and server.TAKES_FRAMES else params.reader()
         except (WetwareError, MemoryError) as failure:  # a `DeferredContent` is built only now
             call.finish(None, failure)
             return

@@ -26,7 +26,7 @@ __all__ = ["HEADER_FORMAT", "Framer", "read_message", "read_message_from"]
 HEADER_FORMAT: Final = Struct("<II")
 _header: Final = HEADER_FORMAT.unpack_from
 
-M = TypeVar("M", bound=MessageReader)
+M = TypeVar("M")
 
 # incomplete messages below this size wait in a plain buffer
 LARGE_MESSAGE_BYTES: Final = 16 << 10
@@ -146,16 +146,20 @@ class Framer(Generic[M]):
 
     Args:
         limits: the limits for each message.
-        make: the message factory, with the same signature as `MessageReader`.
+        make: the message factory, with the same signature as `MessageReader`. It may be replaced later.
 
     `feed` raises `MessageLimitError` for a message that is too large, after which the stream is unusable.
     """
 
-    __slots__ = ("_buffer", "_filled", "_large", "_limits", "_make", "_sizes")
+    __slots__ = ("_buffer", "_filled", "_large", "_limits", "_sizes", "make")
 
-    def __init__(self, limits: Limits = DEFAULT_LIMITS, make: type[M] = MessageReader) -> None:  # type: ignore[assignment]  # without `make`, M is MessageReader
+    def __init__(
+        self,
+        limits: Limits = DEFAULT_LIMITS,
+        make: Callable[[list[Segment], None, Limits], M] = MessageReader,  # type: ignore[assignment]  # without `make`, M is MessageReader
+    ) -> None:
         self._limits = limits
-        self._make = make
+        self.make = make
         self._buffer = b""
         # A message too large for `_buffer`: its content, the number of bytes received, and its segment sizes.
         self._large: bytearray | None = None
@@ -185,7 +189,7 @@ class Framer(Generic[M]):
             data = self._buffer + data
             self._buffer = b""
         end = len(data)
-        make = self._make
+        make = self.make
         largest = limits.message_bytes >> 3
         while end - at >= WORD_BYTES:
             last, words = _header(data, at)
@@ -247,6 +251,5 @@ class Framer(Generic[M]):
         if large is None or self._filled < sum(self._sizes) << 3:
             return []
         self._large = None
-        return [
-            self._make(slice_segments(memoryview(large).toreadonly(), 0, self._sizes), None, self._limits)
-        ]
+        segments = slice_segments(memoryview(large).toreadonly(), 0, self._sizes)
+        return [self.make(segments, None, self._limits)]

@@ -11,6 +11,7 @@ from wetware.cluster.net.tls import channel_of
 from wetware.errors import BrokenError
 from wetware.schema.cluster_capnp import Signer_Server
 from wetware.schema.core_capnp import Terminal
+from wetware.spawn.calls import json_calls as _json_calls  # noqa: F401 - a reader of frames needs it
 
 if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
@@ -44,6 +45,8 @@ async def log_in(connection: Connection, key: NodeKey) -> Session:
     signer = Account(AccountSigner(key, channel_of(connection)))
     try:
         async with asyncio.timeout(2 * LOGIN_TIMEOUT_SECONDS):
-            return (await connection.bootstrap(Terminal).login(account=signer)).session
+            session = (await connection.bootstrap(Terminal).login(account=signer)).session
     except TimeoutError:
         raise BrokenError("login timed out: the node did not respond") from None
+    connection.link.peer.ask_for_frames()
+    return session

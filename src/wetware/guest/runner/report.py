@@ -32,7 +32,9 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
     *("guest/interruption.py", "guest/snapshot_resources.py", "wetware/guest/loop.py"),
     *(
+        "wetware/base/steps.py",
         "wetware/guest/attempt.py",
+        "wetware/guest/blocking_calls.py",
         "wetware/guest/host_objects.py",
         "wetware/guest/unstarted.py",
         "wetware/spawn/calls/exports.py",

@@ -9,9 +9,11 @@ from wetware.base.in_guest import IS_GUEST
 from wetware.base.typed_values.calls import take_shape, unpacking_arguments
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values import plain_data
+from wetware.base.values.message_pack import unpack, unpacking
 from wetware.base.values.plain_steps import SMALL_BYTES, decoding
 from wetware.base.values.raw_parts import restoring_call
 from wetware.capnp.client import Client
+from wetware.capnp.rpc.core.frames import MAX_ARGUMENT_BYTES
 from wetware.spawn.calls.decoded_arguments import measuring
 from wetware.spawn.calls.handles import NEEDS_HINT, Conventions, Unclaimed, receiving_handles, take_places
 from wetware.spawn.calls.typed import converting_arguments, with_built_size
@@ -21,12 +23,22 @@ if TYPE_CHECKING:
 
     from wetware.base.steps import Steps
     from wetware.base.typed_values.envelope import Packed
+    from wetware.capnp.wire.message import Segment
     from wetware.capnp.wire.message_reader import Sender
     from wetware.spawn.calls.error_messages import Author
     from wetware.spawn.calls.typed import Arguments
 
-__all__ = ["CallAdapter", "reading_arguments", "reading_typed_arguments", "unpacker_for"]
+__all__ = [
+    "SMALL_PACKED_BYTES",
+    "CallAdapter",
+    "decoding_for",
+    "reading_arguments",
+    "reading_typed_arguments",
+    "unpacker_for",
+]
 
+SMALL_PACKED_BYTES: Final = SMALL_BYTES // 3
+"""MessagePack of this size builds at most as much as JSON of `SMALL_BYTES`."""
 _ARRIVAL_BYTES: Final = 512
 
 
@@ -40,6 +52,16 @@ class CallAdapter(Protocol):
         """Return what the caller gets if the function or its result fails, or None for the usual rules."""
 
 
+def decoding_for(sender: Sender | None, content: Segment, limit: int, *, is_packed: bool) -> Steps[object]:
+    """Decode a call or a reply, which as JSON may have `limit` bytes. Raises `ValueError`."""
+    # Steps protect a host's other work. A guest blocks only itself, and has its memory limit.
+    if IS_GUEST:
+        return unpack(content) if is_packed else plain_data.decode(bytes(content))
+    if is_packed:
+        return (yield from unpacking(content, limit, None if sender is None else sender.charge))
+    return (yield from decoding(memoryview(content)))
+
+
 def reading_arguments(
     function: Callable[..., Any],
     arguments: bytes | memoryview,
@@ -49,16 +71,19 @@ def reading_arguments(
     sender: Sender | None = None,
     parts: bytes | memoryview = b"",
     adapter: CallAdapter | None = None,
+    *,
+    is_packed: bool = False,
 ) -> Steps[tuple[Arguments, int, bool]]:
     """Return a call's checked arguments, their memory beyond their message, and whether it is typed.
 
     Only an actor passes the `shapes` that the call offers.
     """
-    # Steps and measuring protect a host's other work. A guest blocks only itself, and has its memory limit.
-    sent = plain_data.decode(bytes(arguments)) if IS_GUEST else (yield from decoding(arguments))
+    sent = yield from decoding_for(sender, arguments, MAX_ARGUMENT_BYTES, is_packed=is_packed)
     if parts:
         yield from restoring_call(sent, parts)
-    is_measured = not IS_GUEST and (len(arguments) > SMALL_BYTES or parts)
+    is_measured = not IS_GUEST and (
+        len(arguments) > (SMALL_PACKED_BYTES if is_packed else SMALL_BYTES) or parts
+    )
     size = (yield from measuring(sent)) if is_measured else 0
     if adapter is not None:
         sent, handles = (yield from adapter.reading(sent, arguments)), ()

@@ -40,6 +40,11 @@ class DecodedArguments:
         self._queue = asyncio.Lock()  # keeps the calls in order
         self._released = asyncio.Event()
 
+    @property
+    def is_holding(self) -> bool:
+        """Whether any arguments are held, or are being read."""
+        return bool(self.size or self.waiting)
+
     @asynccontextmanager
     async def turn(self, max_size: int, place: Place) -> AsyncIterator[None]:
         """Wait for the sender's earlier calls, the object's, and until at most `max_size` bytes are held."""

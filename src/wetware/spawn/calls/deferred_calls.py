@@ -8,24 +8,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.capnp.client import hook_of
-from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.payload import DeferredContent
-from wetware.capnp.rpc.exceptions import UnimplementedError
-from wetware.schema.host_object_capnp import HostObject, HostObject_CallResults_Promise
-from wetware.spawn.calls.call_errors import not_an_object
-from wetware.spawn.calls.exports import TAKES_PARTS, encode_for
-from wetware.spawn.calls.object_server import MAX_ARGUMENT_BYTES
+from wetware.spawn.calls.exports import EncodedCall, content_of, encode_for
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from wetware.capnp.client import Client
-    from wetware.capnp.wire.message import MessageBuilder
-    from wetware.spawn.calls.exports import Reply
+    from wetware.capnp.hooks import Content, Hook
     from wetware.spawn.calls.handles import Conventions
 
-__all__ = ["defer_call", "send_deferred"]
+__all__ = ["defer_call"]
 
 _MIN_DEFERRED_BYTES: Final = 16 << 10
 _MAX_DEPTH: Final = 32
@@ -46,7 +38,7 @@ class _Copier:
         if type(value) in _SMALL_TYPES:
             return value
         if type(value) is str or type(value) is bytes:
-            self.size += len(value) if type(value) is str else len(value) * 4 // 3
+            self.size += len(value)
             return value
         if depth < _MAX_DEPTH:
             if type(value) is list or type(value) is tuple:
@@ -57,7 +49,7 @@ class _Copier:
 
 
 def defer_call(
-    hook: object,
+    hook: Hook | None,
     method: str,
     args: Sequence[object],
     named: Mapping[str, object],
@@ -71,32 +63,8 @@ def defer_call(
     except _NotPlainError:
         return None
 
-    def build() -> MessageBuilder:
-        call = encode_for(hook, copied_args, copied_named, conventions)
-        params = HostObject.CallParams.new(
-            method=method,
-            arguments=call.arguments,
-            secret=conventions.secret,
-            parts=call.parts or None,
-            accepts_parts=True,
-        )
-        return cast("MessageBuilder", params._m)  # noqa: SLF001 - of the wire layer
+    def build() -> Content:
+        call = encode_for(hook, method, copied_args, copied_named, conventions)
+        return content_of(call, (), conventions) if isinstance(call, EncodedCall) else call
 
-    # A call that may fit only with parts needs the fallback of `call_over_rpc`, unless they will work.
-    may_be_refused = copier.size > MAX_ARGUMENT_BYTES and not (
-        isinstance(hook, Cap) and TAKES_PARTS.get(hook)
-    )
-    if copier.size < _MIN_DEFERRED_BYTES or may_be_refused:
-        return None
-    return DeferredContent(build, copier.size)
-
-
-async def send_deferred(target: Client, params: DeferredContent) -> Reply:
-    """Like `call_over_rpc`, for the result of `defer_call`."""
-    hook = hook_of(target)
-    try:
-        if hook is None:
-            return await HostObject(hook).call()  # raises the usual error
-        return await HostObject_CallResults_Promise(hook.send(HostObject._id, 0, params))  # noqa: SLF001 - of a generated class
-    except UnimplementedError as error:
-        raise not_an_object(error) from None
+    return DeferredContent(build, copier.size) if copier.size >= _MIN_DEFERRED_BYTES else None

@@ -110,6 +110,11 @@ class Conventions(NamedTuple):
         """Whether values keep their types."""
         return self.typed is not False
 
+    @property
+    def accepts_arrays(self) -> bool:
+        """Whether a result may have raw arrays. One can exceed a limit within which its list would stay."""
+        return self.max_reply_bytes == sys.maxsize or self.typed is False
+
 
 class Arrival(NamedTuple):
     """A received capability, from which a handle is built.

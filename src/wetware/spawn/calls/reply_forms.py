@@ -6,13 +6,14 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TypeAlias, get_args, get_origin
 
 from wetware.base.steps import finish
-from wetware.base.typed_values.envelope import Packed
+from wetware.base.typed_values.envelope import KEY, Packed
 from wetware.base.typed_values.packing import SCALAR_TYPES, pack, with_packed_images, with_raw_arrays
 from wetware.base.values import plain_data
 from wetware.base.values.declared_fields import alternatives_of, class_of, declared_for, selects_fields
+from wetware.base.values.message_pack import pack_if_plain
 from wetware.base.values.plain_steps import encode_or_copy
 from wetware.base.values.plain_values import marking_decimals, pack_image, to_sendable
-from wetware.base.values.raw_parts import find_parts, split_result
+from wetware.capnp.rpc.core.frames import MAX_ARGUMENT_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,8 +22,10 @@ if TYPE_CHECKING:
     from wetware.base.values.declared_fields import Declared
     from wetware.spawn.calls.undeclared_data import Outline
 
-__all__ = ["Encoded", "ReplyForm", "ResultHint"]
+__all__ = ["IS_PACKED", "Encoded", "ReplyForm", "ResultHint", "packed_if_plain"]
 
+IS_PACKED: Final = "is_packed"
+"""Among the fields of a reply, says that its `result` is MessagePack."""
 Encoded: TypeAlias = "bytes | tuple[Steps[bytes], int]"
 """A result of `encode_or_copy`."""
 
@@ -53,6 +56,11 @@ class ResultHint:
     @cached_property
     def _declared(self) -> Declared | None:
         return declared_for(None, "", {"": self.hint}, self.module)
+
+    @property
+    def selects_fields(self) -> bool:
+        """Whether it may hide a part of a value."""
+        return self._declared is not None
 
     @cached_property
     def _outline(self) -> Outline:
@@ -91,6 +99,18 @@ class ResultHint:
         return converted
 
 
+def packed_if_plain(result: object, hint: ResultHint | None) -> bytes | None:
+    """Return the MessagePack of a result that needs no conversion in any form. Raises like `ResultHint`."""
+    if hint is None or hint.hint is object or result is None:
+        return None if type(result) is dict and KEY in result else pack_if_plain(result)
+    if hint.is_none or (type(result) not in SCALAR_TYPES and hint.selects_fields):
+        return None
+    content = packed_if_plain(result, None)
+    if content is not None:
+        hint.convert(result, lambda value, _declared: value)  # for its checks
+    return content
+
+
 class ReplyForm(NamedTuple):
     """What a caller gets.
 
@@ -98,8 +118,9 @@ class ReplyForm(NamedTuple):
         is_typed: Whether all values keep their types.
         keeps_decimals: Whether the call has offered its types to an actor (`offered_types.py`).
         is_for_creator: Whether the caller is this actor's creator, which gets the details of errors.
-        accepts_parts: Whether a result without handles may have raw parts and arrays.
+        accepts_parts: Whether a result without handles may have raw arrays.
         packs_images: Whether images travel as pixels, and not as PNG files.
+        is_packed: Whether the call was a frame, so that its result may be MessagePack.
     """
 
     is_typed: bool
@@ -107,26 +128,27 @@ class ReplyForm(NamedTuple):
     is_for_creator: bool
     accepts_parts: bool = False
     packs_images: bool = False
+    is_packed: bool = False
 
     def encode(self, result: object, hint: ResultHint | None) -> tuple[Encoded, dict[str, object]]:
         """Return an encoded result, and the reply's other fields. Raises `LocalError`, also for a handle."""
-        if not (
-            self.is_typed
-            or self.keeps_decimals
-            or self.packs_images
-            or (self.accepts_parts and find_parts(result))
-        ):
+        if self.is_packed and (content := packed_if_plain(result, hint)) is not None and self._fits(content):
+            return content, {IS_PACKED: True}
+        if not (self.is_typed or self.keeps_decimals or self.packs_images or self.is_packed):
             # A shortcut, which converts only if it must.
             return encode_or_copy(result) if hint is None else hint.encode(result), {}
-        if self.accepts_parts:
-            converted, fields = self.seal(with_raw_arrays(partial(self.convert, result, hint)))
-            # Only after the hint has selected the fields, or a hidden one could leave as a part.
-            converted, parts = split_result(converted)
-            if parts:
-                fields["parts"] = parts
-        else:
-            converted, fields = self.seal(self.convert(result, hint))
-        return encode_or_copy(converted, is_converted=True), fields
+        convert = partial(self.convert, result, hint)
+        return self.serialize(*self.seal(with_raw_arrays(convert) if self.accepts_parts else convert()))
+
+    def serialize(self, plain: object, fields: dict[str, object]) -> tuple[Encoded, dict[str, object]]:
+        """Like `encode`, for the result of `seal`."""
+        if self.is_packed and (content := pack_if_plain(plain)) is not None and self._fits(content):
+            return content, fields | {IS_PACKED: True}
+        return encode_or_copy(plain, is_converted=True), fields
+
+    def _fits(self, content: bytes) -> bool:
+        """Return False if the caller limits results, and this one may fit only as JSON: 0.5 is shorter so."""
+        return self.accepts_parts or len(content) <= MAX_ARGUMENT_BYTES
 
     def convert(self, value: object, hint: ResultHint | None) -> object:
         """Convert a value, of which a type hint may select the fields. Handles stay as they are."""

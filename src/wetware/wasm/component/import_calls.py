@@ -1,4 +1,4 @@
-"""Implements a component's own imports as direct calls (`host/direct_calls.py`) of its capabilities.
+"""Implements a component's own imports as calls of its capabilities (`host/import_calls.py`).
 
 Invariants:
 
@@ -69,12 +69,12 @@ class _ImportedFunction:
             return self._fail(f"the arguments exceed {format_size(MAX_IMPORT_ARGUMENT_BYTES)}")
         calls = caller.calls
         if calls is None or not calls.send(caller, _CALL_NUMBER, self._capability, self._method, arguments):
-            return self._fail("the process cannot make direct calls now")
+            return self._fail("the process cannot call its capabilities now")
         return self.take_reply(caller)
 
     def take_reply(self, caller: Caller, *_values: object) -> object:
         assert caller.calls is not None
-        reply = caller.calls.take_reply(caller, _CALL_NUMBER)
+        reply = caller.calls.take_reply(_CALL_NUMBER)
         if reply is None:
             return BLOCKED
         if reply[0] != "r":  # the forms are those of `call-object` in `guest.wit`

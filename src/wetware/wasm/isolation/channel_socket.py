@@ -56,6 +56,7 @@ class ChannelSocket:
         self._closed = False
         self._ended, self._failed = ended, failed
         self._loop.add_reader(connection.fileno(), self._on_readable)
+        self._reader.send_directly = self._send_directly
         self._send()
 
     # --- a stream's `Waker` ---
@@ -98,6 +99,10 @@ class ChannelSocket:
             self._stop_reading()
             return
         self._channel.connected = True
+        if (receive := self._writer.idle_receiver()) is not None:
+            content, self._received = self._received, b""
+            receive(content)  # this saves each call two copies, and an iteration of the loop
+            return
         self._forward_received()
         if self._received:  # reading more would overwrite them
             self._loop.remove_reader(self._socket.fileno())
@@ -126,6 +131,14 @@ class ChannelSocket:
                 self._socket.shutdown(socket.SHUT_RD)
 
     # --- to the guest ---
+    def _send_directly(self, content: bytes | bytearray | memoryview) -> int:
+        if self._unsent or self._is_sending or not self._writes:
+            return 0
+        try:
+            return self._socket.send(content)
+        except OSError:  # `_send_available` meets it again
+            return 0
+
     def _send(self) -> None:
         self._is_sending = True  # reading from the channel can wake this object again
         try:
@@ -171,6 +184,7 @@ class ChannelSocket:
         """Close the socket and the guest's reader and writer, after the guest has ended."""
         if not self._closed:
             self._closed = True
+            self._reader.send_directly = None
             self._loop.remove_reader(self._socket.fileno())
             self._loop.remove_writer(self._socket.fileno())
             self._socket.close()

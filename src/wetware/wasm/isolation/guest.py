@@ -44,7 +44,6 @@ from wetware.wasm.isolation.confinement import max_worker_bytes
 from wetware.wasm.isolation.deadline_thread import DeadlineThread
 from wetware.wasm.isolation.guest_stack import GuestStack
 from wetware.wasm.isolation.messages import MessageError, Stream, Task, decode_exit_report, encode_message
-from wetware.wasm.isolation.relayed_calls import CallServer
 from wetware.wasm.isolation.stack_requests import StackClient
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.memory.dirty_pages import DIRTY_PAGE_SCANNER
@@ -54,7 +53,7 @@ from wetware.wasm.streams.outputs import NULL_OUTPUT, FileOutput
 from wetware.wasm.system.file_rules import Directory
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Hashable
+    from collections.abc import Callable, Hashable
 
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
@@ -63,12 +62,12 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode
     from wetware.wasm.isolation.file_mirror import FileMirror
     from wetware.wasm.isolation.recipes import InterpreterRecipe
-    from wetware.wasm.isolation.relayed_calls import NodeCalls
     from wetware.wasm.isolation.worker_handle import Worker
     from wetware.wasm.isolation.worker_snapshot import LatestMemory, WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.memory.dirty_pages import OwnedFile
     from wetware.wasm.memory.node_memory import NodeMemory
+    from wetware.wasm.runtime.import_call import StartCall
     from wetware.wasm.runtime.program import Program
     from wetware.wasm.runtime.wasi_setup import WasiSetup
     from wetware.wasm.streams.channel import Channel
@@ -147,7 +146,7 @@ class IsolatedGuest:
     _is_reusable = False  # the worker has reported that it is ready for another run
     _measured_bytes = 0
     _unopened: Channel | None = None
-    _calls: CallServer | None = None
+    _calls: StartCall | None = None
     is_ready = False
     total_bytes = slowed_at_ns = 0
     _deadline_thread: DeadlineThread | None = None
@@ -211,9 +210,9 @@ class IsolatedGuest:
         """See `Fiber.serve`."""
         self._requests = requests, application
 
-    def relay_calls(self, calls: NodeCalls, names: Collection[str]) -> None:
-        """Let the guest call the capabilities with these names directly."""
-        self._calls = CallServer(calls, names)
+    def relay_calls(self, start: StartCall) -> None:
+        """Let a component call its imports."""
+        self._calls = start
 
     def allow_reuse(self, account: Owner | None, label: str) -> None:
         """Let the guest share a worker with the account's earlier and later runs that have the same label."""
@@ -486,7 +485,7 @@ class IsolatedGuest:
             ],
             network=self.network is not None,
             application=application,
-            calls=() if self._calls is None else self._calls.names,
+            calls=self._calls is not None,
             reusable=reusable,
             loads_late=self._code.loads_late,
             serves_stacks=self.interpreter is not None and not is_used,

@@ -67,9 +67,7 @@ SNAPSHOT_WRITTEN: Final = 12
 SANDBOX_REQUEST: Final = 13
 """A request for `SANDBOX_SOCKET`, because the guest starts its first subprocess."""
 CALL_REQUEST: Final = 14
-"""A direct call (`relayed_calls.py`); answered by `CALL_REPLY`."""
-CALL_CANCEL: Final = 15
-"""The number (u64) of a direct call whose reply is no longer wanted."""
+"""The call of a component's import (`runtime/import_call.py`); answered by `CALL_REPLY` before the next."""
 CHANNEL_USED: Final = 32
 """A request for `CHANNEL_SOCKET`, because a component has written to its channel or closed it."""
 READY: Final = 33
@@ -111,7 +109,7 @@ KEEP_FILES: Final = 27
 """A request to send the changes of files before each reply, and periodically. With a payload, replies
 also leave out the contents (`Handles.on_result`)."""
 CALL_REPLY: Final = 28
-"""The number (u64) of a direct call, and its reply."""
+"""The reply to `CALL_REQUEST`."""
 CHANNEL_SOCKET: Final = 29
 """The socket for a component's channel is attached. Most never use it, so it is sent only when needed."""
 CONNECTION_LOST: Final = 30
@@ -220,7 +218,7 @@ class Task(NamedTuple):
         directories: The granted host directories.
         network: Whether the guest has a network.
         application: The web application to serve; None for an ordinary run.
-        calls: The names of the capabilities that the guest can call directly.
+        calls: Whether the guest is a component that imports capabilities.
         reusable: Whether further tasks may follow, with the same program and the same kernel limits.
         scans_pages: Whether the worker finds a memory's dirty pages with `PAGEMAP_SCAN`.
         alarm_seconds: How long after the guest's start the kernel ends the worker; 0 for never.
@@ -239,7 +237,7 @@ class Task(NamedTuple):
     directories: Sequence[Directory]
     network: bool = False
     application: str | None = None
-    calls: Sequence[str] = ()
+    calls: bool = False
     reusable: bool = False
     scans_pages: bool = False
     alarm_seconds: float = 0.0

@@ -98,7 +98,7 @@ class SandboxHost(Protocol):
     async def link(self, modules: Mapping[str, bytes]) -> tuple[LateInterpreter, Iterator[bytes]]:
         """Link native modules, and return the result of `interpreter_parts`. Raises `WetwareError`."""
 
-    def call_installer(self, method: str, arguments: bytes, reply: Callable[[str], None]) -> None:
+    def call_installer(self, request: bytes, reply: Callable[[str], None]) -> None:
         """Call the sandbox's installer for a subprocess, and pass on the encoded reply or refusal."""
 
     def close(self) -> None:
@@ -408,9 +408,7 @@ class SandboxServer:
                 self._unconfirmed_kills -= 1
                 self._watch_kills(self._root.cpu_ns)
             case ToNode.CALL:
-                method, _, arguments = content.partition(b"\0")
-                reply = partial(self._send, ToWorker.REPLY, number)
-                self._host.call_installer(method.decode(errors="replace"), arguments, reply)
+                self._host.call_installer(content, partial(self._send, ToWorker.REPLY, number))
             case ToNode.PROGRAM_PART if self._compilation is None:
                 self._add_to_program(content)
             case ToNode.MODULES_PART if self._linking is None and self._root.loads_late:

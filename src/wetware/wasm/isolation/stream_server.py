@@ -34,7 +34,7 @@ from wetware.wasm.streams.inputs import InheritedInput, PipeInput
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.wasm.isolation.relayed_calls import CallServer
+    from wetware.wasm.runtime.import_call import StartCall
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.network import Network
     from wetware.wasm.streams.outputs import Output
@@ -102,7 +102,7 @@ class StreamServer:
         listener: The receiver of all other messages.
         network: The network that the guest's sockets reach, if there is one.
         max_output: The maximum for `written`; None for no limit.
-        calls: The server for the guest's direct calls, if it can make any.
+        calls: Starts the calls of a component's imports, if it has any.
 
     Attributes:
         written: The number of bytes that the guest has written.
@@ -117,7 +117,7 @@ class StreamServer:
         listener: Listener,
         network: Network | None = None,
         max_output: int | None = None,
-        calls: CallServer | None = None,
+        calls: StartCall | None = None,
     ) -> None:
         connection.setblocking(False)
         self.written = 0
@@ -127,6 +127,7 @@ class StreamServer:
         self._outputs = outputs
         self._max_output = max_output
         self._calls = calls
+        self._is_calling = False
         self._broken_outputs: set[int] = set()
         self._unread_responses = 0  # since the socket last took everything
         self._listener = listener
@@ -149,7 +150,6 @@ class StreamServer:
         """Send `content`, the unsent rest of the worker's task message, and start serving its streams."""
         self._unsent += content
         self._flush()
-        self._send_call_replies()  # there are none, but the first one wakes only a server that has asked
         self._read(on=True)
 
     def is_closed(self) -> bool:
@@ -168,8 +168,6 @@ class StreamServer:
             network, self._network = self._network, None  # it may hold objects that close only when released
             if network is not None:
                 network.close()
-            if self._calls is not None:
-                self._calls.close()
             self._read(on=False)
             if self._unsent or self._messages_with_files:
                 self._loop.remove_writer(self._socket.fileno())
@@ -310,7 +308,6 @@ class StreamServer:
         if self._network is not None:
             self._network.report_connections(self)
         self._send_module_code()
-        self._send_call_replies()
         if self._stdin_request is not None:
             self._respond_to_stdin_request(*self._stdin_request)
         for _ in range(MAX_MESSAGES_PER_TURN):
@@ -338,9 +335,7 @@ class StreamServer:
         if kind in {messages.FLUSH_OUTPUT, messages.CLOSE_STREAM} and len(content) == 1:
             self._flush_or_close_stream(kind, content[0])
         elif kind == messages.CALL_REQUEST and self._calls is not None:
-            return self._calls.handle_request(self, content) or self._wait_with(kind, content)
-        elif kind == messages.CALL_CANCEL and len(content) == U64.size and self._calls is not None:
-            self._calls.cancel(self, U64.unpack(content)[0])
+            return self._start_call(self._calls, content)
         elif kind == messages.CHANNEL_USED and not content:
             self._listener.on_channel_used()
         elif kind == messages.READ_INPUT and len(content) == U32.size:
@@ -379,11 +374,21 @@ class StreamServer:
         self._pending = kind, content
         return self._discarding
 
-    def _send_call_replies(self) -> None:
-        while self._calls is not None and not self._unsent and not self._messages_with_files:
-            if (reply := self._calls.next_reply(self)) is None:
-                return
-            self._send(messages.CALL_REPLY, reply)
+    def _start_call(self, start: StartCall, request: bytes) -> bool:
+        if self._is_calling:
+            raise MessageError("a call has come before the reply to the last one")
+        if (
+            self._unsent or self._messages_with_files
+        ):  # or a worker could pile up replies that it does not read
+            return self._wait_with(messages.CALL_REQUEST, request)
+        self._is_calling = True
+        start(request, self._send_call_reply)
+        return True
+
+    def _send_call_reply(self, reply: str) -> None:
+        self._is_calling = False
+        if not self._closed:
+            self._send(messages.CALL_REPLY, reply.encode(errors="surrogatepass"))
 
     def _write(self, descriptor: int, content: bytes) -> bool:
         output = self._outputs.get(descriptor)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.isolation.node_network import NodeNetwork
-    from wetware.wasm.isolation.relayed_calls import RelayedCalls
+    from wetware.wasm.runtime.import_call import ImportCall
     from wetware.wasm.streams.waker import Waker
 
 __all__ = ["FileOutput", "Link", "ModuleCodeFetcher", "RelayedInput", "RelayedOutput"]
@@ -49,7 +49,7 @@ class Link:
         response_waiter: The guest to wake when messages arrive, if it is waiting for a response.
         sandbox_socket: The socket for `sandbox_messages.py`, once the node has sent it.
         events: A count that grows whenever something happens for which a guest may have waited.
-        calls: The guest's direct calls, if it can make any.
+        calls: The call of a component's import, if it has any.
         is_channel_used: Whether a component's channel has its socket, or has requested it.
         on_channel_socket: Takes that socket.
         is_corked: Whether messages are only collected. Each write would wake the node.
@@ -70,7 +70,7 @@ class Link:
         self.stdin: RelayedInput | None = None
         self.code = ModuleCodeFetcher(self)
         self.network: NodeNetwork | None = None
-        self.calls: RelayedCalls | None = None
+        self.calls: ImportCall | None = None
         self.is_channel_used = self.is_corked = False
         self.on_channel_socket: Callable[[socket.socket], None] | None = None
         self.on_saving: Callable[[int, bytes, list[int]], object] = lambda *_: None
@@ -177,7 +177,7 @@ class Link:
                 if output is not None:
                     output.broken = U32.unpack_from(content, 1)[0]
             elif kind == messages.CALL_REPLY and self.calls is not None:
-                self.calls.on_reply(content)
+                self.calls.on_reply(str(content, errors="surrogatepass"))
             elif kind == messages.CODE_RESPONSE:
                 self.code.on_response(content)
             elif kind in {messages.SNAPSHOT_REQUEST, messages.FILES_SOCKET, messages.KEEP_FILES}:

@@ -6,7 +6,7 @@ subprocesses (`worker_sandbox.py`). Killing and pausing use signals, and need no
 
 Invariants:
 
-1. The thread blocks in one place, `_wait_for_events`, and only while the guest waits.
+1. The thread blocks only while the guest waits: in `_wait_for_events`, or in `exchange` for the same events.
 2. Bytes that the guest writes to its channel are sent before the host call returns.
 3. The final message reports the guest's exit. A worker that has not sent it was killed or has crashed.
 4. Only the program, the engines and the worker's threads outlive a run (`_Lasting`). The run's memory is
@@ -34,6 +34,7 @@ from wetware.errors import LocalError
 from wetware.process.call_stacks import ProcessStack
 from wetware.process.reasons import Exited, ExitReason, Trapped
 from wetware.wasm.binary.cid import Cid
+from wetware.wasm.common.abi import CHANNEL_DESCRIPTOR
 from wetware.wasm.common.traps import EndOfProcess
 from wetware.wasm.core_module.program import CoreModuleProgram
 from wetware.wasm.isolation import messages
@@ -41,11 +42,11 @@ from wetware.wasm.isolation.confinement import confine
 from wetware.wasm.isolation.guest_watch import SignalInterrupter, SliceTimer, WatchdogThread
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_from_descriptor
-from wetware.wasm.isolation.relayed_calls import RelayedCalls
 from wetware.wasm.isolation.stack_requests import StackServer
 from wetware.wasm.isolation.streams import FileOutput, Link, RelayedInput, RelayedOutput
 from wetware.wasm.posix.launcher import python_handlers
 from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
+from wetware.wasm.runtime.import_call import ImportCall
 from wetware.wasm.runtime.wasi_setup import OpenDirectory, WasiSetup
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED_INPUT, BytesInput
@@ -65,6 +66,8 @@ __all__ = ["run"]
 
 _LONG_RUN_NS: Final = 20_000_000
 _RECEIVE_BYTES: Final = 64 * 1024
+_MAX_EXCHANGES_IN_SLICE: Final = 256
+"""Some accounting happens only at the end of a time slice, which `exchange` must not postpone forever."""
 
 
 class SingleFiberScheduler:
@@ -84,6 +87,9 @@ class SingleFiberScheduler:
         self._network: NodeNetwork | None = None
         self.slices: SliceTimer | None = None
         self.watch: WatchdogThread | None = None
+        self._poller = select.poll()
+        self._watched: dict[int, int] = {}  # the poller's descriptors, with their events
+        self._exchanges_left = 0
         self.clock: Any = self
         self.loop_thread: Any = self
 
@@ -203,6 +209,7 @@ class SingleFiberScheduler:
         while True:
             try:
                 self._woken = False
+                self._exchanges_left = _MAX_EXCHANGES_IN_SLICE
                 if self.slices is not None:
                     self.slices.on_computing_started()
                 outcome = fiber.run_time_slice()
@@ -239,6 +246,51 @@ class SingleFiberScheduler:
                 # The worker's exit frees an interpreter's store faster than deleting it would.
                 return fiber.close(fiber.reason, later=is_last and fiber.image_memory is not None)
 
+    def exchange(
+        self, channel: Channel, fiber: Fiber, content: bytes, limit: int, milliseconds: float | None
+    ) -> bytes | None:
+        """See `WaitingExchange`. It does what `run` does for a waiting fiber, without suspending it."""
+        link, slices = self._link, self.slices
+        carrier = next((each for each in self._relays if each.relays(channel)), None)
+        has_other_work = (
+            self._sandbox or link.sandbox_socket or (fiber.threads is not None and fiber.threads.count)
+        )
+        if carrier is None or has_other_work or not (self._exchanges_left and carrier.is_idle_for(fiber)):
+            return None
+        self._exchanges_left -= 1
+        events = link.events
+        if milliseconds != 0:
+            fiber.flush_output()
+            self._report_memory(fiber.private_memory_bytes())
+        if content:
+            carrier.send(content)
+        if link.events != events:  # sending has received too
+            return b""
+        if slices is not None:
+            slices.on_computing_stopped()
+        ready = self._poll(milliseconds)
+        if slices is not None:
+            slices.on_computing_started()
+        if ready == [(carrier.fileno(), select.POLLIN)] and (received := carrier.receive_now(limit)):
+            return received
+        if ready:
+            self._exchanges_left = 0  # the ordinary call handles it
+        return b""
+
+    def _poll(self, milliseconds: float | None, sandbox_events: int = 0) -> list[tuple[int, int]]:
+        link = self._link
+        watched = {link.fileno(): select.POLLIN | (select.POLLOUT if link.congested else 0)}
+        for carrier in self._relays:
+            if interest := carrier.wanted_poll_events:
+                watched[carrier.fileno()] = interest
+        if sandbox_events and link.sandbox_socket is not None:
+            watched[link.sandbox_socket.fileno()] = sandbox_events
+        if watched != self._watched:
+            self._poller, self._watched = select.poll(), watched
+            for descriptor, interest in watched.items():
+                self._poller.register(descriptor, interest)
+        return self._poller.poll(milliseconds)
+
     def _report_memory(self, held: int) -> None:
         if held != self._reported_memory_bytes and self._link.send(messages.MEMORY_SIZE, U64.pack(held)):
             self._reported_memory_bytes = held
@@ -271,18 +323,11 @@ class SingleFiberScheduler:
             link.announce_channel()
             if self._woken:  # sending may have received too
                 return
-        poller = select.poll()
-        poller.register(link, select.POLLIN | (select.POLLOUT if link.congested else 0))
-        for carrier in self._relays:
-            if interest := carrier.wanted_poll_events:
-                poller.register(carrier, interest)
-        if sandbox_events and link.sandbox_socket is not None:
-            poller.register(link.sandbox_socket, sandbox_events)
         timeout = None
         if self._wake_at is not None:
             timeout = max(0.0, (self._wake_at - time.monotonic_ns()) / 1e6)
         self._wake_at = None
-        poller.poll(None if timeout is None else min(timeout, _MAX_WAIT_MS))
+        self._poll(None if timeout is None else min(timeout, _MAX_WAIT_MS), sandbox_events)
         self._poll_once()
         link.flush()
 
@@ -301,7 +346,7 @@ class _ChannelSocket:
         self._write_closed = False  # the guest has stopped writing
         self._reads = True
         self._writes = True
-        channel.receive(self._send, self._on_guest_eof)
+        channel.receive(self.send, self._on_guest_eof)
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -334,7 +379,28 @@ class _ChannelSocket:
     def _has_space(self) -> bool:
         return self._channel.unread_byte_count < _RECEIVE_BYTES
 
-    def _send(self, content: bytes) -> None:
+    def is_idle_for(self, fiber: Fiber) -> bool:
+        """Return whether this is the fiber's open channel, with nothing buffered in either direction."""
+        reader, writer = self._channel.reader, self._channel.writer
+        is_own = (
+            fiber.inputs.get(CHANNEL_DESCRIPTOR) is reader and fiber.outputs.get(CHANNEL_DESCRIPTOR) is writer
+        )
+        return (
+            is_own
+            and self._reads
+            and self._writes
+            and not (self._unsent or reader.size or self._write_closed)
+        )
+
+    def receive_now(self, limit: int) -> bytes:
+        """Take bytes from the socket without buffering them. `send_and_receive` notices its end."""
+        try:
+            return self._socket.recv(limit)
+        except OSError:
+            return b""
+
+    def send(self, content: bytes) -> None:
+        """Send bytes, and buffer what the socket does not take."""
         self._unsent += content
         self._flush()
         if self._unsent:
@@ -447,11 +513,14 @@ def _create_fiber(
     fiber = Fiber(scheduler, program, task.limits, stdin, stdout, stderr, wasi, None)
     link.total_memory = lambda: fiber.memory_bytes + _subprocess_bytes(fiber)
     if task.calls:
-        fiber.calls = link.calls = RelayedCalls(link, task.calls)
+        fiber.calls = link.calls = ImportCall(
+            lambda _, request: link.send_in_full(messages.CALL_REQUEST, request)
+        )
     if task.network:
         fiber.network = scheduler.open_network()
     if channel is not None:
         fiber.connect(channel, listening=listening, late=late)
+        fiber.waiting_exchange = partial(scheduler.exchange, channel)
     if requests is not None:
         fiber.attach_request_stream(requests, task.application or "")
     return fiber

@@ -23,7 +23,6 @@ from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.process.reasons import Exited, ExitReason, Killed, Trapped
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.command_streams import WorkerStream
-from wetware.wasm.isolation.installer_calls import InstallerCalls
 from wetware.wasm.isolation.late_code import InterpreterReceiver, encode_modules
 from wetware.wasm.isolation.messages import U32, U64, MessageParser, encode_message
 from wetware.wasm.isolation.node_network import NodeNetwork, SubprocessNetwork
@@ -35,6 +34,7 @@ from wetware.wasm.posix.sandbox import Sandbox, process_of
 from wetware.wasm.posix.sandbox_access import CHUNK_BYTES, FileReply
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.runtime.fiber import BLOCKED, ENDED, Fiber
+from wetware.wasm.runtime.import_call import ImportCall
 from wetware.wasm.streams.inputs import CLOSED_INPUT
 from wetware.wasm.streams.outputs import NULL_OUTPUT
 
@@ -266,9 +266,8 @@ class WorkerSandbox:
             case ToWorker.CONFIRM:
                 self._send(ToNode.CONFIRMED, number, b"")
             case ToWorker.REPLY if (fiber := self._fibers.get(number)) is not None:
-                assert isinstance(fiber.calls, InstallerCalls)
+                assert fiber.calls is not None
                 fiber.calls.on_reply(value)
-                fiber.wake()
             case ToWorker.PROGRAM:
                 self._on_compiled(value)
             case ToWorker.INTERPRETER | ToWorker.INTERPRETER_PART:
@@ -307,7 +306,7 @@ class WorkerSandbox:
         streams = CLOSED_INPUT, NULL_OUTPUT, NULL_OUTPUT
         fiber = Fiber(self._scheduler, program, self._sandbox.child_limits, *streams, None, None)
         fiber.has_own_data = True  # a worker cannot create the file for an image of its memory
-        fiber.calls = InstallerCalls(partial(self._send, ToNode.CALL, pid))
+        fiber.calls = ImportCall(lambda _, request: self._send(ToNode.CALL, pid, request), CHUNK_BYTES)
         if isinstance(self._root.network, NodeNetwork):
             fiber.network = SubprocessNetwork(self._root.network)
         try:

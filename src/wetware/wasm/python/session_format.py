@@ -62,7 +62,7 @@ __all__ = [
 ]
 
 VERSION: Final = 3
-PROTOCOL_VERSION: Final = 4
+PROTOCOL_VERSION: Final = 5
 DESCRIPTION_PATH: Final = "session.json"
 PROGRAM_PATH: Final = "program"
 COMPONENT_PATH: Final = "interpreter.wasm"

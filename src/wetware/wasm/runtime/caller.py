@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from wetware.wasm.posix.process import SandboxProcess
     from wetware.wasm.runtime.buffered_output import BufferedGuestOutput, OutputWatcher
     from wetware.wasm.runtime.image_memory import ImageMemory
+    from wetware.wasm.runtime.import_call import ImportCall
     from wetware.wasm.runtime.program import Program
     from wetware.wasm.runtime.stacks import StackUsage
     from wetware.wasm.runtime.threads import Threads
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.wasm.unsafe.memory import Region
     from wetware.wasm.unsafe.store import Store
 
-__all__ = ["Caller", "Guest", "ObjectCalls"]
+__all__ = ["Caller", "Guest", "WaitingExchange"]
 
 
 class IdleCallback(Protocol):
@@ -42,29 +43,13 @@ class IdleCallback(Protocol):
         """Take the snapshot."""
 
 
-class ObjectCalls(Protocol):
-    """A process's direct calls to its granted functions and objects (`wasi2/object_calls.py`).
+class WaitingExchange(Protocol):
+    """Writes to a guest's channel, and blocks the thread until it can read. Only a worker has one."""
 
-    Attributes:
-        replies_read: The number of replies that the guest has taken.
-    """
-
-    replies_read: int
-
-    def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
-        """Queue a call under a number that the guest has chosen. Return False if it is not accepted."""
-
-    def take_reply(self, waker: Waker, number: int) -> str | None:
-        """Remove and return a call's reply, or return None and wake the fiber once the reply arrives."""
-
-    def oldest_answered_call(self, waker: Waker) -> int | None:
-        """Return the call number of the oldest unread reply.
-
-        If there is none, return None; the fiber is woken when a reply arrives.
-        """
-
-    def cancel(self, waker: Waker, number: int) -> None:
-        """Cancel a call, or discard its reply. An unknown number is ignored."""
+    def __call__(
+        self, caller: Caller, content: bytes, limit: int, milliseconds: float | None, /
+    ) -> bytes | None:
+        """Return at most `limit` bytes; none if the wait has ended otherwise. None declines the call."""
 
 
 class Caller(Waker, Protocol):
@@ -133,7 +118,8 @@ class Caller(Waker, Protocol):
     limits: Limits
     wasi: WasiSetup | None
     network: Network | None
-    calls: ObjectCalls | None
+    calls: ImportCall | None
+    waiting_exchange: WaitingExchange | None
     interrupt: Callable[[], None] | None
     has_own_data: bool
     handles: Any

@@ -11,7 +11,8 @@ from wetware.wasm.common import abi
 from wetware.wasm.streams.channel import Listener
 
 if TYPE_CHECKING:
-    from wetware.wasm.runtime.caller import ObjectCalls
+    from wetware.wasm.runtime.caller import WaitingExchange
+    from wetware.wasm.runtime.import_call import ImportCall
     from wetware.wasm.streams.channel import Channel, Reader
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -33,7 +34,7 @@ class FiberStreams:
 
     __slots__ = (
         *("_emptied", "_reader", "application", "calls", "deferred_channel", "inputs", "nonblocking"),
-        *("outputs", "store", "streams", "warnings"),
+        *("has_grants", "outputs", "store", "streams", "waiting_exchange", "warnings"),
     )
 
     def __init__(self, stdin: Input, stdout: Output, stderr: Output) -> None:
@@ -43,7 +44,9 @@ class FiberStreams:
         self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
         self._reader: Reader | None = None  # the guest's end of the stream from its host
         self._emptied = 0  # the number of responses at the last `take_response_count`
-        self.calls: ObjectCalls | None = None
+        self.calls: ImportCall | None = None
+        self.has_grants = False  # whether it may call its host's functions as soon as it starts
+        self.waiting_exchange: WaitingExchange | None = None
         self.warnings: dict[int, str] | None = None
         self.nonblocking = _NO_STREAMS
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
@@ -111,7 +114,7 @@ class FiberStreams:
     def take_response_count(self) -> int:
         """Return how many of the host's responses the guest has read since the last call of this method.
 
-        Emptying the input buffer counts as one response, and so does reading the reply to a direct call.
+        Emptying the input buffer counts as one response, and so does reading the reply to an `ImportCall`.
         """
         if self._reader is None:
             return 0

@@ -148,7 +148,7 @@ class Scheduler:
                 fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9)
             )
         if self.loop_thread.should_start_inline(fiber) and not self._must_queue(fiber):
-            if fiber.calls is not None and fiber.program.reads_first:
+            if fiber.has_grants and fiber.program.reads_first:
                 # Its host functions could not run now, in the middle of an update of the process table.
                 self.loop_thread.start_soon(fiber)
                 return None

@@ -43,12 +43,14 @@ class Reader:
 
     Attributes:
         emptied: The number of times that the guest has drained the buffer.
+        send_directly: If the guest is in a worker, takes bytes while none are buffered, and returns how many.
     """
 
     filetype = FILETYPE_SOCKET_STREAM
     __slots__ = (
         *("_buffer", "_ended", "_failed", "_guest_closed", "_lock", "_loop", "_on_space", "_waiting"),
         "emptied",
+        "send_directly",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -61,6 +63,7 @@ class Reader:
         self._waiting: Waker | None = None
         self._on_space: Callable[[], None] | None = None
         self.emptied = 0
+        self.send_directly: Callable[[bytes | bytearray | memoryview], int] | None = None
 
     # --- the guest's side ---
     def read(self, waker: Waker, limit: int) -> bytes | None:
@@ -117,6 +120,10 @@ class Reader:
 
     def put(self, content: bytes | bytearray | memoryview) -> bool:
         """Add bytes for the guest. Return True if there is space for more."""
+        if self.send_directly is not None and not (self._buffer or self._ended or self._guest_closed):
+            if (sent := self.send_directly(content)) == len(content):
+                return True
+            content = memoryview(content)[sent:]
         with self._lock:
             if self._guest_closed:
                 return True
@@ -256,6 +263,10 @@ class Writer:
     def ended(self) -> bool:
         """Whether the guest has stopped writing."""
         return self._ended
+
+    def idle_receiver(self) -> Callable[[bytes], object] | None:
+        """Return `on_data` if a writer on the event loop may call it, instead of buffering its bytes."""
+        return None if self._paused or self._buffer or self._refusing or self._ended else self.on_data
 
     def notify_on_first_write(self, claim: Callable[[], None]) -> None:
         """Call `claim` when the guest first writes. If bytes are already buffered, schedule it now."""

@@ -103,7 +103,7 @@ def ready_events(caller: Caller, interest: int) -> int:
     if (
         interest & CALL_REPLIES_READY
         and caller.calls is not None
-        and caller.calls.oldest_answered_call(caller) is not None
+        and caller.calls.answered_call() is not None
     ):
         ready |= CALL_REPLIES_READY
     if interest & SOCKETS_READY and caller.network is not None and caller.network.poll_activity(caller):

@@ -11,7 +11,7 @@ Invariants:
    `write` of a descriptor.
 2. A call that would wait, or whose argument exceeds its limit or is malformed, is declined before it has any
    effect. The guest then makes the ordinary call, which waits or reports the problem. Too large a write to a
-   file ends the process, as it does with a stream.
+   file ends the process, as it does with a stream. Only `exchange` waits, in an otherwise idle worker.
 3. Addresses are only offsets into the guest's `Region`.
 4. Saved sessions keep their interpreters, so an operation never changes its number or its meaning.
 
@@ -33,7 +33,7 @@ from wetware.wasm.runtime.typed_hostcall import BLOCKED, guest_memory
 from wetware.wasm.unsafe.memory import MemoryFaultError, Region
 from wetware.wasm.wasi2 import filesystem, io
 from wetware.wasm.wasi2.clocks import wall_clock_now
-from wetware.wasm.wasi2.guest import write_channel
+from wetware.wasm.wasi2.guest import READABLE, STDIN, ready_events, write_channel
 from wetware.wasm.wasi2.signatures import (
     FILE_ERROR,
     MAX_PATH_ARGUMENT_BYTES,
@@ -60,6 +60,7 @@ __all__ = [
     "perform_memory_call",
 ]
 
+_NO_TIMEOUT: Final = 0xFFFF_FFFF
 REQUEST: Final = struct.Struct("<8IQ")
 """The operation, the address of its result, a handle, five further arguments, and a file offset."""
 STATUS_WORDS, HASH_WORDS = 13, 3
@@ -281,6 +282,26 @@ def _write_channel(caller: Caller, memory: Region, _nothing: None, request: Requ
     return None if taken < 0 else _pack_words(0, request[3], taken)
 
 
+def _exchange(caller: Caller, memory: Region, _nothing: None, request: Request) -> bytes | None:
+    """In a worker, write to the channel, wait, and read. The handle is the timeout in microseconds."""
+    _, _, timeout, address, size, buffer, limit, interest = request[:8]
+    if (exchange := caller.waiting_exchange) is None:
+        return None
+    content: bytes | None = b""  # a request without a buffer only asks whether this is a worker
+    if limit:
+        if size > CHANNEL_BUFFER_BYTES or interest & ~STDIN != READABLE:
+            return None
+        is_stdin_watched = interest & STDIN or caller.interrupt is not None
+        if is_stdin_watched and ready_events(caller, STDIN):
+            return None
+        milliseconds = None if timeout == _NO_TIMEOUT else timeout / 1e3
+        content = exchange(caller, memory.read(address, size), min(limit, MAX_READ_BYTES), milliseconds)
+    if content is None:
+        return None
+    memory.write(buffer, content)
+    return len(content).to_bytes(4, "little")
+
+
 class Operation(NamedTuple):
     """An operation of `memory-call`.
 
@@ -317,6 +338,7 @@ OPERATIONS: Final = {
     "close": Operation(_close, "descriptor"),
     "read-channel": Operation(_read_channel, None, ("buffer", "length")),
     "write-channel": Operation(_write_channel, None, ("bytes",)),
+    "exchange": Operation(_exchange, None, ("bytes", "buffer", "length", "flags")),
 }
 """The operations in the order of their numbers. New ones go to the end (invariant 4)."""
 _BY_NUMBER: Final = tuple(OPERATIONS.values())

@@ -1,7 +1,6 @@
-"""The functions of `ww:guest/host` with which a Python guest calls its granted functions and objects.
+"""The functions of `ww:guest/host` with which a Python subprocess calls its sandbox's installer.
 
-`host/direct_calls.py` carries the calls out. A process without it, such as a traced one, has every call
-refused, and uses its RPC connection.
+Any other process has every call refused. A saved interpreter then repeats it over its RPC connection.
 """
 
 from __future__ import annotations
@@ -35,21 +34,21 @@ def _await_reply(
     # Other events come first, or a loop of quick calls would never notice an interrupt.
     if not timeout or (interest and ready_events(caller, interest)):
         return _NO_REPLY
-    reply = caller.calls.take_reply(caller, number)
+    reply = caller.calls.take_reply(number)
     if reply is not None:
         return reply
     return BLOCKED if schedule_wake_up_unless_expired(caller, None if timeout < 0 else timeout) else _NO_REPLY
 
 
 def _next_reply(caller: Caller) -> str:
-    if caller.calls is None or (number := caller.calls.oldest_answered_call(caller)) is None:
+    if caller.calls is None or (number := caller.calls.answered_call()) is None:
         return _NO_REPLY
-    return f"{number} {caller.calls.take_reply(caller, number)}"
+    return f"{number} {caller.calls.take_reply(number)}"
 
 
 def _cancel(caller: Caller, number: int) -> None:
     if caller.calls is not None:
-        caller.calls.cancel(caller, number)
+        caller.calls.cancel(number)
 
 
 OBJECT_CALLS: Final = {

@@ -6,5 +6,5 @@ It forwards large messages in steps. `decode.py` dispatches each message to the 
 capabilities and their reference counts. `flow_control.py` holds outgoing calls until their receiver has room,
 in the queues of `call_queue.py`, and `room.py` decides when. `promise.py` and `embargoes.py` keep calls in
 order while a promise resolves. `handoff.py` and `provisions.py` implement three-party handoff, and
-`limits.py` has a connection's limits.
+`limits.py` has a connection's limits. `frames.py` has the compact form of the calls of Python objects.
 """

@@ -25,11 +25,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, BrokenCap, Cap, Path, failed_answer
+from wetware.capnp.rpc.core.frames import OBJECT_INTERFACE, CallFrame, ReplyFrame
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, RpcMessage, size_of
 from wetware.capnp.rpc.core.questions import Question
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 from wetware.capnp.rpc.core.wire import (
+    CALLER,
     CANCELED,
     RECEIVER_ANSWER,
     RECEIVER_HOSTED,
@@ -320,7 +322,7 @@ class Answers:
             answer = cap.resolved().probe()
         elif cap.__class__ is not LocalCap:
             cap = cap.resolved()
-            if cap.connection is connection:
+            if cap.connection is connection and content.__class__ is not CallFrame:
                 answer = entry.tail_call(cap, interface_id, method_id, content)
         if answer is None:
             answer = cap.send(interface_id, method_id, content, hints)
@@ -328,6 +330,37 @@ class Answers:
         if answer.__class__ is LocalCall:
             answer.origin = entry
         answer.listen(entry.on_done)
+
+    def on_call_frame(self, call: CallFrame, descriptors: Sequence[Descriptor]) -> None:
+        """Handle a call frame. If its object answers at once, the call needs no entry."""
+        connection, number, size = self._connection, call.number, call.size
+        cap = connection.exports.get(call.target)
+        call.sender = self.sender
+        if (
+            cap.__class__ is LocalCap
+            and cap.server.TAKES_FRAMES
+            and not (descriptors or connection.agenda.due or cap.streaming)  # it would overtake those
+            and (not (self.entries or self.running) or self._accepts(number, size))
+            and connection.wire.queued_bytes <= connection.limits.send_bytes
+            and (result := cap.server.answer_frame(call)) is not None
+        ):
+            if self.watch is not None:
+                self.watch(OBJECT_INTERFACE, 0)
+            try:
+                connection.wire.packed_result(number, result)
+            except (WetwareError, MemoryError) as failure:  # as in `AnswerEntry._send_return`
+                error = encode_error_for_peer(failure)
+                connection.wire.exception(number, *error, release_params=False, no_finish=True)
+            return
+        content: Content = call
+        if call.converted is not None or not cap.resolved().takes_frames():
+            call.caps = [None] * len(descriptors)
+            content = call.reader()
+            size = size_of(content)
+        self.on_call(number, (call.target, None), OBJECT_INTERFACE, 0, content, descriptors, 0, CALLER, size)
+
+    def _accepts(self, number: int, size: int) -> bool:
+        return number not in self.entries and self._refuse_call(size, 0) is None
 
     def on_bootstrap(self, number: int) -> None:
         """Handle a `Bootstrap`."""
@@ -455,7 +488,8 @@ class Answers:
             return unread_replies_message(unsent)
         if unsent > limits.send_bytes and not connection.can_buffer(size):
             # A local handler can keep its results, but other peers cannot be slowed down for this one's sake.
-            is_foreign = isinstance(results, RpcMessage) and results.origin not in (None, connection)
+            origin = results.origin if isinstance(results, RpcMessage | ReplyFrame) else None
+            is_foreign = origin not in (None, connection)
             if not (is_foreign and connection.borrow_bytes is not None and connection.borrow_bytes(size)):
                 return unread_replies_message(unsent)
         if caps and (

@@ -81,6 +81,10 @@ class Cap(hooks.Hook):
         """Return an answer that settles once the receiver has read the earlier calls. It carries no data."""
         return answered_probe()
 
+    def takes_frames(self) -> bool:
+        """Return whether this resolved capability needs no message for a `CallFrame` (`frames.py`)."""
+        return False
+
     def resolved(self) -> Cap:
         """Return the capability that this promise has resolved to, or else `self`."""
         return self
@@ -270,6 +274,9 @@ class BrokenCap(Cap):
         hints: int = 0,  # noqa: ARG002
     ) -> Answer:
         return failed_answer(self.error)
+
+    def takes_frames(self) -> bool:
+        return True
 
 
 def failed_answer(error: BaseException) -> Answer:

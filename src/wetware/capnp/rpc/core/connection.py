@@ -58,6 +58,7 @@ class Connection:
         flow: the flow control of outgoing calls.
         handoff: the three-party handoff state of this connection; None if the connection supports only level
             1 of the RPC protocol.
+        takes_frames: whether the peer has asked for frames (`frames.py`).
         spare_bytes: if set, returns by how much the unsent bytes may grow before they cost the peer too much.
         is_peer_paused: whether the peer is silent for longer than the keep-alive allows, but stays connected.
         own_silence: the seconds for which this side was silent, if the peer has disconnected for that reason.
@@ -85,6 +86,7 @@ class Connection:
         "questions",
         "spare_bytes",
         "tail_calls",
+        "takes_frames",
         "tolerated_outages",
         "wire",
     )
@@ -105,6 +107,7 @@ class Connection:
         self.is_peer_paused = False
         self.own_silence = 0.0
         self.tail_calls = tail_calls
+        self.takes_frames = False
         self.ending: Callable[[Connection], None] | None = None
         self.error: BaseException | None = None
         self.exceeded: LimitError | None = None

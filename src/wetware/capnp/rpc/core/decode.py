@@ -19,6 +19,14 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.hooks import NO_PIPELINING
 from wetware.capnp.rpc.core import layout
+from wetware.capnp.rpc.core.frames import (
+    ADAPTER,
+    TABLE_POINTER_OFFSET,
+    CallFrame,
+    Frame,
+    NameFrame,
+    ReplyFrame,
+)
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.wire import (
     CALLER,
@@ -145,9 +153,15 @@ class Decoder:
         connection: the connection, or an object with the same methods (see `trace`).
         encoder: echoes unknown messages; may also be such a stand-in.
         error_details: see `Limits`.
+
+    Attributes:
+        on_frames_wanted: called when the peer asks for frames. Without it, that request is a ping.
     """
 
-    __slots__ = ("_answers", "_connection", "_details", "_encoder", "_fast_paths", "_handlers", "_questions")
+    __slots__ = (
+        *("_answers", "_connection", "_details", "_encoder", "_fast_paths", "_handlers", "_questions"),
+        "on_frames_wanted",
+    )
 
     def __init__(
         self, connection: Connection | Any, encoder: Encoder | Any, *, error_details: bool = True
@@ -155,6 +169,7 @@ class Decoder:
         self._details = error_details
         self._connection = connection
         self._encoder = encoder
+        self.on_frames_wanted: Callable[[], None] | None = None
         self._answers = connection.answers
         self._questions = connection.questions
         self._fast_paths: dict[Segment, Callable[[RpcMessage, Segment, int], bool]] = {
@@ -162,6 +177,7 @@ class Decoder:
             layout.RETURN_HEAD: self._fast_return,
             layout.FINISH_HEAD: self._fast_finish,
             layout.RELEASE_HEAD: self._fast_release,
+            layout.FRAMES_HEAD: self._frames_wanted,
         }
         self._handlers: dict[int, Callable[[RpcMessage, Segment, int], None]] = {
             0: self._unimplemented,
@@ -202,6 +218,21 @@ class Decoder:
         handler(message, s, q)
         if message.budget < 0:
             raise traversal_limit_error()
+
+    def handle_frame(self, frame: Frame) -> None:
+        """Handle one frame. Raises like `handle`."""
+        descriptors = () if frame.table is None else self.capabilities_of(frame.table)
+        frame.table = None  # or it would keep the arguments alive
+        if frame.__class__ is CallFrame:
+            self._answers.on_call_frame(frame, descriptors)
+        elif frame.__class__ is ReplyFrame:
+            self._questions.on_reply_frame(frame, descriptors)
+        elif isinstance(frame, NameFrame):
+            self._connection.exports.on_name(frame.number, frame.name)
+
+    def capabilities_of(self, table: RpcMessage) -> tuple[Descriptor, ...]:
+        """Read the capability table of a frame. Raises like `handle`."""
+        return self._read_capability_table(table, table.segment, TABLE_POINTER_OFFSET)
 
     def find_forwarded_content(self, m: RpcMessage) -> int:
         """Locate content that may go to another connection, and return its number of capabilities, or -1.
@@ -287,6 +318,13 @@ class Decoder:
             return False
         number, count = _UNPACK_TWO_U32(s, 24)
         self._connection.on_release(number, count)
+        return True
+
+    def _frames_wanted(self, _m: RpcMessage, _s: Segment, _size: int) -> bool:
+        on_wanted = self.on_frames_wanted
+        if on_wanted is None or not ADAPTER:
+            return False
+        on_wanted()
         return True
 
     # --- shared parts

@@ -19,9 +19,20 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
+from wetware.capnp.rpc.core.frames import (
+    CALL_FORMAT,
+    CALL_KIND,
+    NAME_FORMAT,
+    NAME_KIND,
+    REPLY_FORMAT,
+    REPLY_KIND,
+    CallFrame,
+    ReplyFrame,
+)
 from wetware.capnp.rpc.core.payload import DeferredContent, RpcMessage
 from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
 from wetware.capnp.rpc.exceptions import MAX_REASON_LENGTH, ProtocolError
+from wetware.capnp.wire.framer import HEADER_FORMAT
 from wetware.capnp.wire.message import SMALL_MESSAGE_BYTES, MessageBuilder, MessageReader
 from wetware.errors import LimitError, LocalError
 
@@ -51,6 +62,9 @@ _DESCRIPTOR_FORMAT: Final = Struct("<HHIQ")
 _TWO_U64: Final = Struct("<QQ")
 _U64: Final = Struct("<Q")
 _unpack_q: Final = _U64.unpack_from
+_FRAME_HEAD_WORDS: Final = (CALL_FORMAT.size >> 3) - 1
+_PADDING: Final = [bytes(-size & 7) for size in range(8)]
+_NO_FAILURE: Final[Sequence[bytes]] = ()
 
 # Boolean fields whose default is true are stored inverted: a set bit means false.
 _KEEP_PARAMS_FLAG: Final = 1
@@ -176,15 +190,18 @@ class Encoder:
             (root,) = _unpack_q(parts[0], 0)
             body = memoryview(parts[0])[8:]
         if len(body) > self._limit:
-            raise LimitError(
-                f"message is too large: {len(body)} bytes (maximum {self._limit}); send it in parts",
-                limit="message_bytes",
-                used=len(body),
-                allowed=self._limit,
-            )
+            raise self._too_large(len(body))
         if not root or root & 3 == 3 or root & 0xFFFFFFFF == 0xFFFFFFFC:
             return root, body  # null, a capability or an empty struct: there is no offset to adjust
         return root + 4, body
+
+    def _too_large(self, size: int) -> LimitError:
+        return LimitError(
+            f"message is too large: {size} bytes (maximum {self._limit}); send it in parts",
+            limit="message_bytes",
+            used=size,
+            allowed=self._limit,
+        )
 
     def _send(self, head: bytes, body: Chunk, tail: bytes, *, at_once: bool = False) -> None:
         self.urgent = True
@@ -233,7 +250,24 @@ class Encoder:
         hints: int,
         send_to: int,
     ) -> None:
-        """Send a `Call`."""
+        """Send a `Call`, or a frame."""
+        if content.__class__ is CallFrame:
+            method = content.method.encode("utf-8", "replace")
+            arguments = content.arguments
+            words, pointer, tail = _frame_end(len(method) + len(arguments), descriptors)
+            head = CALL_FORMAT.pack(
+                words,
+                CALL_KIND,
+                content.accepts_parts,
+                question,
+                target[0],
+                content.secret,
+                len(method),
+                len(arguments),
+                pointer,
+            )
+            self._send(head + method, arguments, tail, at_once=bool(hints & FLUSH_IMMEDIATELY))
+            return
         root, body = self._body(content)
         words = len(body) >> 3
         if descriptors:
@@ -298,7 +332,12 @@ class Encoder:
     def results(
         self, answer: int, content: Content, descriptors: Sequence[Descriptor], *, no_finish: bool
     ) -> None:
-        """Send a `Return` with results."""
+        """Send a `Return` with results, or a frame."""
+        if content.__class__ is ReplyFrame:
+            texts = (content.raised, content.message, content.traceback)
+            failure = [text.encode("utf-8", "replace") for text in texts] if content.raised else _NO_FAILURE
+            self._reply(answer, content.result, failure, descriptors)
+            return
         root, body = self._body(content)
         words = len(body) >> 3
         if descriptors:
@@ -319,11 +358,48 @@ class Encoder:
             root,
             table_pointer,
         )
-        if self.probe is not None:  # the transport is full: the peer may not be reading
-            size = len(head) + len(body) + len(table)
-            self.backlog.append((self._bytes_taken + self.size + size, size))
-            self._answers_bytes += size
+        if self.probe is not None:
+            self._add_to_backlog(len(head) + len(body) + len(table))
         self._send(head, body, table)
+
+    def _add_to_backlog(self, size: int) -> None:
+        """Count the next results, because the transport is full: the peer may not be reading."""
+        self.backlog.append((self._bytes_taken + self.size + size, size))
+        self._answers_bytes += size
+
+    def packed_result(self, answer: int, result: bytes) -> None:
+        """Send a reply frame that has only a result."""
+        self._reply(answer, result, _NO_FAILURE, ())
+
+    def _reply(
+        self, answer: int, result: Chunk, failure: Sequence[bytes], descriptors: Sequence[Descriptor]
+    ) -> None:
+        size = len(result)
+        if size > self._limit:
+            raise self._too_large(size)
+        if failure is _NO_FAILURE:
+            words, pointer, tail = _frame_end(size, descriptors)
+            head = REPLY_FORMAT.pack(words, REPLY_KIND, False, answer, 0, 0, 0, size, pointer)
+        else:
+            texts = b"".join(failure)
+            words, pointer, tail = _frame_end(len(texts) + size, descriptors)
+            head = (
+                REPLY_FORMAT.pack(words, REPLY_KIND, True, answer, *map(len, failure), size, pointer) + texts
+            )
+        if self.probe is not None:
+            self._add_to_backlog(len(head) + size + len(tail))
+        self._send(head, result, tail)
+
+    def name(self, export: int, name: str) -> None:
+        """Send a name frame."""
+        text = name.encode("utf-8", "replace")
+        padded = _pad_to_word(text)
+        words = (NAME_FORMAT.size + len(padded) >> 3) - 1
+        self._queue(NAME_FORMAT.pack(words, NAME_KIND, export, len(text)) + padded)
+
+    def ask_for_frames(self) -> None:
+        """Tell the peer that this side reads frames."""
+        self._queue_urgent(HEADER_FORMAT.pack(0, len(layout.FRAMES_HEAD) >> 3) + layout.FRAMES_HEAD)
 
     def exception(
         self, answer: int, kind: int, reason: str, details: str = "", *, release_params: bool, no_finish: bool
@@ -475,6 +551,16 @@ class Encoder:
             0, 2 + (len(segment) >> 3), layout.ROOT_POINTER, layout.UNIMPLEMENTED, _unpack_q(segment, 0)[0]
         )
         self._queue_urgent(head + segment[8:])
+
+
+def _frame_end(size: int, descriptors: Sequence[Descriptor]) -> tuple[int, int, bytes]:
+    """Return the words of a frame with so many bytes of content, its pointer, and the bytes that follow."""
+    words = size + 7 >> 3
+    if not descriptors:
+        return _FRAME_HEAD_WORDS + words, 0, _PADDING[size & 7]
+    table = _encode_capability_table(descriptors)
+    pointer = words << 2 | 1 | 7 << 32 | len(descriptors) << 36
+    return _FRAME_HEAD_WORDS + words + (len(table) >> 3), pointer, _PADDING[size & 7] + table
 
 
 def _copy_to_single_segment(message: MessageReader) -> MessageBuilder:

@@ -20,6 +20,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.capability import BrokenCap, Cap
+from wetware.capnp.rpc.core.frames import FIRST_NAMED_ID, NOT_GRANTED
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
 from wetware.capnp.rpc.core.tables import IdAllocator
@@ -33,7 +34,7 @@ from wetware.capnp.rpc.core.wire import (
     TRANSFERABLE,
     Descriptor,
 )
-from wetware.capnp.rpc.exceptions import ProtocolError, encode_error_for_peer
+from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_error_for_peer
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -100,15 +101,23 @@ class Export:
 
 
 class Exports:
-    """The export table of one connection."""
+    """The export table of one connection.
 
-    __slots__ = ("_by_cap", "_connection", "_ids", "entries")
+    Attributes:
+        granted: returns the capability with a name, or None. Without it, the peer may send no name frames.
+        named: the capabilities that the peer has given ids with name frames.
+    """
+
+    __slots__ = ("_by_cap", "_connection", "_ids", "_names", "entries", "granted", "named")
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._ids = IdAllocator()
         self._by_cap: dict[int, Export] = {}
         self.entries: dict[int, Export] = {}
+        self.granted: Callable[[str], Cap | None] | None = None
+        self.named: dict[int, Cap] = {}
+        self._names: set[str] = set()
 
     def describe(
         self, hook: Hook | None, flushed: Cap | None = None, *, is_past_gates: bool = False
@@ -212,9 +221,21 @@ class Exports:
     def get(self, number: int) -> Cap:
         """Return the capability with this export id."""
         entry = self.entries.get(number)
-        if entry is None:
+        if entry is not None:
+            return entry.cap
+        if (cap := self.named.get(number)) is not None:
+            return cap
+        if number < FIRST_NAMED_ID or self.granted is None:
             raise ProtocolError(f"export {number} does not exist")
-        return entry.cap
+        return BrokenCap(FailedError("no capability of that name was granted").with_code(NOT_GRANTED))
+
+    def on_name(self, number: int, name: str) -> None:
+        """Handle a name frame. Nothing is kept for a name that was not granted."""
+        if self.granted is None or number < FIRST_NAMED_ID or name in self._names:
+            raise ProtocolError(f"the id {number} cannot be given to the name {name!r:.80}")
+        if (cap := self.granted(name)) is not None:
+            self.named[number] = cap
+            self._names.add(name)
 
     def release(self, number: int, count: int) -> None:
         """Decrement a reference count by `count`."""
@@ -257,6 +278,8 @@ class Exports:
     def disconnect(self) -> None:
         """Drop all entries, because the connection has ended."""
         entries, self.entries = self.entries, {}
+        self.granted = None
+        self.named.clear()
         for entry in entries.values():
             self._clean_up_export(entry)
 

@@ -16,6 +16,7 @@ import weakref
 from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import BrokenCap
+from wetware.capnp.rpc.core.frames import FIRST_NAMED_ID
 from wetware.capnp.rpc.core.remote import ImportCap, ImportPromise
 from wetware.capnp.rpc.core.wire import (
     NONE,
@@ -60,12 +61,23 @@ class Import:
 class Imports:
     """The import table of one connection."""
 
-    __slots__ = ("_connection", "entries", "released_by_collector")
+    __slots__ = ("_connection", "_named", "entries", "released_by_collector")
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self.entries: dict[int, Import] = {}
         self.released_by_collector = 0
+        self._named: dict[str, ImportCap] = {}
+
+    def named(self, name: str) -> ImportCap:
+        """Return the capability that the peer has granted by a name. It has no entry, and needs no reply."""
+        cap = self._named.get(name)
+        if cap is None:
+            entry = Import(FIRST_NAMED_ID + len(self._named))
+            cap = self._named[name] = ImportCap(self._connection, entry)
+            if self._connection.error is None:
+                self._connection.wire.name(entry.id, name)
+        return cap
 
     def receive(self, descriptor: Descriptor) -> Cap | None:
         """Return the capability that a `CapDescriptor` refers to."""

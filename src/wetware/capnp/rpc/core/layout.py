@@ -89,3 +89,5 @@ DISEMBARGO_HEAD_FORMAT: Final = Struct("<IIQQQIHHQ")
 ABORT_HEAD_FORMAT: Final = Struct("<IIQQQ")
 UNIMPLEMENTED_HEAD_FORMAT: Final = Struct("<IIQQQ")
 PING_MESSAGE: Final = UNIMPLEMENTED_HEAD_FORMAT.pack(0, 3, ROOT_POINTER, 7, 0)
+FRAMES_HEAD: Final = pack_words(ROOT_POINTER, 7 | int.from_bytes(b"frames", "little") << 16, 0)
+"""A ping that asks for frames (`frames.py`). Peers that do not know them echo it, like any ping."""

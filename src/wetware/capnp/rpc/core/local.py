@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from wetware.capnp.rpc.core.agenda import foreign_thread_error
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Cap, capability_at, failed_answer
+from wetware.capnp.rpc.core.frames import OBJECT_INTERFACE
 from wetware.capnp.rpc.core.promise import QueuedAnswer
 from wetware.capnp.rpc.exceptions import CallCancelledError
 from wetware.capnp.wire.message import MessageBuilder
@@ -86,6 +87,10 @@ class LocalCap(Cap):
         call = LocalCall(host.agenda, self, interface_id, method_id, content)
         host.agenda.post(host.start, call)
         return call
+
+    def takes_frames(self) -> bool:
+        server = self.server
+        return bool(server.TAKES_FRAMES) or (OBJECT_INTERFACE, 0) not in server.METHODS
 
     def home_agenda(self) -> CallbackQueue:
         return self.host.agenda

@@ -29,31 +29,35 @@ CAPABILITY_BYTES: Final = 512
 
 def size_of(content: Content | None) -> int:
     """Return the size of the message that holds `content`, in bytes."""
-    return 0 if content is None else sum([len(segment) for segment in content.segments_for_sending()])
+    if content is None:
+        return 0
+    if isinstance(size := getattr(content, "size", None), int):  # a frame, or a message that knows it
+        return size
+    return sum([len(segment) for segment in content.segments_for_sending()])
 
 
 class DeferredContent:
     """Params without capabilities that are built when first needed, so that a waiting call costs little.
 
     Args:
-        build: returns the message. It may raise a `WetwareError`, with which the call then fails.
+        build: returns a message or a frame. It may raise a `WetwareError`, with which the call then fails.
         size: an estimate of the message's size, which becomes exact once the message is built.
     """
 
     __slots__ = ("_build", "_message", "caps", "size")
 
-    def __init__(self, build: Callable[[], MessageBuilder], size: int) -> None:
+    def __init__(self, build: Callable[[], Content], size: int) -> None:
         self._build = build
-        self._message: MessageBuilder | None = None
+        self._message: Content | None = None
         self.caps: list[Hook | None] = []
         self.size = size
 
-    def _built(self) -> MessageBuilder:
+    def _built(self) -> Content:
         if self._message is None:
             self._message = self._build()
         return self._message
 
-    def take_message(self) -> MessageBuilder:
+    def take_message(self) -> Content:
         """Return the message for sending, and forget it: the caller holds this object until the reply."""
         message = self._built()
         self._message = None

@@ -10,7 +10,9 @@ Invariants:
    write. It also drops the exports that `Finish` messages have released; for low latency, a driver can send
    the encoder's bytes first and call `release_finished_exports` afterwards.
 4. The agenda runs after each batch, so that the responses go out in the same write.
-5. With `run_step`, a large message that will be forwarded is first copied in steps. Later messages wait.
+5. With `run_step`, a large message that will be forwarded is first copied in steps, and a large call frame
+   that must become a message is converted in steps. Later messages wait.
+6. Frames are read only once this side has asked for them. It asks in turn if the peer does.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ from wetware.capnp.errors import DecodeError, MessageLimitError
 from wetware.capnp.rpc.core.connection import Connection
 from wetware.capnp.rpc.core.decode import Decoder
 from wetware.capnp.rpc.core.encode import Encoder
+from wetware.capnp.rpc.core.frames import CallFrame, Frame, read_message_or_frame
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.exceptions import DisconnectedError, ProtocolError
@@ -40,15 +43,19 @@ if TYPE_CHECKING:
 __all__ = ["Peer"]
 
 _LARGE_MESSAGE_BYTES: Final = 32 << 10
+_LARGE_FRAME_BYTES: Final = 1 << 10
+"""Each byte of MessagePack can be a value."""
+
+Incoming = RpcMessage | Frame
 
 
 def _do_nothing() -> None:
     pass
 
 
-def _queued_size(message: RpcMessage) -> int:
+def _queued_size(message: Incoming) -> int:
     """Return a message's size with its segment table, without which empty messages could queue forever."""
-    return message.size + 8 * len(message.segments)
+    return message.size + 8 * (len(message.segments) or 1)
 
 
 class Peer:
@@ -103,7 +110,8 @@ class Peer:
         self.encoder = Encoder(limits.message_bytes, wake, spill)
         self.connection = Connection(agenda, self.encoder, bootstrap, limits=limits, tail_calls=tail_calls)
         self._decoder = Decoder(self.connection, self.encoder, error_details=limits.error_details)
-        self._framer = Framer(
+        self._decoder.on_frames_wanted = self._on_frames_wanted
+        self._framer: Framer[Incoming] = Framer(
             MessageLimits(
                 traversal_words=limits.message_bytes >> 3,
                 segments=limits.segments,
@@ -112,14 +120,28 @@ class Peer:
             ),
             RpcMessage,
         )
-        self._waiting: deque[RpcMessage] = deque()
+        self._waiting: deque[Incoming] = deque()
         self._framing_error: DecodeError | MessageLimitError | None = None
         self.messages_in = 0
         self.held = 0
         self.turn_clock: Callable[[], float] | None = None
         self.run_step: Callable[[Generator[int, None, None]], bool] | None = None
         self.copying: Generator[int, None, None] | None = None
-        self.on_message: Callable[[RpcMessage], None] | None = None
+        self.on_message: Callable[[Incoming], None] | None = None
+
+    def ask_for_frames(self) -> None:
+        """Tell the peer, once, that this side reads frames."""
+        if self._framer.make is not read_message_or_frame:
+            self.read_frames()
+            self.encoder.ask_for_frames()
+
+    def read_frames(self) -> None:
+        """Read frames from a peer that needs no request."""
+        self._framer.make = read_message_or_frame
+
+    def _on_frames_wanted(self) -> None:
+        self.connection.takes_frames = True
+        self.ask_for_frames()
 
     def receive_buffer(self) -> memoryview | None:
         """Return the buffer for the rest of a large message, or None if bytes should go to `feed`."""
@@ -134,7 +156,7 @@ class Peer:
             return False
         return self._handle_or_queue(self._framer.filled(count), limit)
 
-    def _handle_or_queue(self, messages: list[RpcMessage], limit: int) -> bool:
+    def _handle_or_queue(self, messages: list[Incoming], limit: int) -> bool:
         """Handle messages, or queue them if earlier messages are waiting. Return whether any are queued."""
         if not self._waiting and len(messages) <= limit:
             self._handle(messages)
@@ -175,14 +197,14 @@ class Peer:
             self._handle([])  # runs the callbacks that the abort has queued
         return bool(waiting)
 
-    def _handle(self, messages: list[RpcMessage]) -> None:
+    def _handle(self, messages: list[Incoming]) -> None:
         """Handle messages in order. After each message, run the callbacks that it queued."""
         connection = self.connection
         if connection.answers.finished:
             self.release_finished_exports()
         agenda = self.agenda
         due = agenda.due
-        handle = self._decoder.handle
+        decoder = self._decoder
         was_busy, agenda.busy = agenda.busy, True
         self.messages_in += len(messages)
         watch = self.on_message
@@ -192,13 +214,16 @@ class Peer:
         turn_ends = 0.0 if clock is None else clock() + 1
         try:
             for message in rest:
-                if message.size > _LARGE_MESSAGE_BYTES and not self._prepare(message):
+                if message.size > _LARGE_FRAME_BYTES and not self._prepare(message):
                     self._requeue([message, *rest])
                     break
                 if watch is not None:
                     watch(message)
                 try:
-                    handle(message)
+                    if isinstance(message, RpcMessage):
+                        decoder.handle(message)
+                    else:
+                        decoder.handle_frame(message)
                 except RemoteError as error:
                     connection.abort(ProtocolError(str(error)))
                 if due:
@@ -224,25 +249,35 @@ class Peer:
         if due and agenda.run():
             agenda.wake()
 
-    def _prepare(self, message: RpcMessage) -> bool:
-        """Take one step in copying a message that will be forwarded. Return whether it can be handled now."""
+    def _prepare(self, message: Incoming) -> bool:
+        """Take one step of a message's preparation (invariant 5). Return whether it can be handled now."""
         run_step, steps = self.run_step, self.copying
         if run_step is None:
             return True
         if steps is None:
-            source = copy(message)
             try:
-                caps = self._decoder.find_forwarded_content(source)
+                steps = self._preparation_of(message)
             except RemoteError:  # handling the message reports it
                 return True
-            if caps < 0:
+            if steps is None:
                 return True
-            steps = message.preparing_copy(source, caps)
         is_done = run_step(steps)
         self.copying = None if is_done else steps
         return is_done
 
-    def _requeue(self, messages: list[RpcMessage]) -> None:
+    def _preparation_of(self, message: Incoming) -> Generator[int, None, None] | None:
+        if isinstance(message, CallFrame):
+            if self.connection.exports.get(message.target).resolved().takes_frames():
+                return None
+            message.sender, table = self.connection.answers.sender, message.table
+            return message.converting(0 if table is None else len(self._decoder.capabilities_of(table)))
+        if not isinstance(message, RpcMessage) or message.size <= _LARGE_MESSAGE_BYTES:
+            return None
+        source = copy(message)
+        caps = self._decoder.find_forwarded_content(source)
+        return None if caps < 0 else message.preparing_copy(source, caps)
+
+    def _requeue(self, messages: list[Incoming]) -> None:
         self._waiting.extendleft(reversed(messages))
         self.held += sum([_queued_size(message) for message in messages])
         self.messages_in -= len(messages)

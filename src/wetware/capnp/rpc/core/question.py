@@ -33,6 +33,7 @@ class Question(Answer):
         exports: the descriptors of the capabilities in its params.
         finished: whether its `Finish` was sent.
         interface_id: the interface that was called; 0 if the request is not a call.
+        is_frame: whether the call was sent as a frame.
         is_forwarded: whether the call came from a connection, to which its results will go.
         returned: whether its `Return` was received.
         tail: whether this is a tail call, whose results the peer uses to answer one of its own calls.
@@ -48,6 +49,7 @@ class Question(Answer):
         "id",
         "interface_id",
         "is_forwarded",
+        "is_frame",
         "returned",
         "tail",
     )
@@ -65,7 +67,7 @@ class Question(Answer):
         self.exports = exports
         self.finished = False
         self.returned = False
-        self.tail = self.is_forwarded = False
+        self.tail = self.is_forwarded = self.is_frame = False
 
     def is_foreign_thread(self) -> bool:
         return self._connection.agenda.is_foreign_thread()

@@ -21,7 +21,8 @@ from typing import TYPE_CHECKING
 from wetware.capnp.rpc.core.agenda import foreign_thread_error
 from wetware.capnp.rpc.core.capability import PROBE_INTERFACE, Answer, failed_answer
 from wetware.capnp.rpc.core.flow_control import SMALL_CALL_BYTES
-from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, DeferredContent, RpcMessage, size_of
+from wetware.capnp.rpc.core.frames import CallFrame, ReplyFrame
+from wetware.capnp.rpc.core.payload import CAPABILITY_BYTES, RpcMessage, size_of
 from wetware.capnp.rpc.core.question import Question
 from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
@@ -82,10 +83,10 @@ class Questions:
         flow = connection.flow
         if content.__class__ is MessageBuilder and content.more is None:  # `size_of`, inlined for speed
             size = len(content.segment)
-        elif isinstance(content, RpcMessage):
+        elif content.__class__ is CallFrame or isinstance(content, RpcMessage):
             size = content.size
         else:
-            size = content.size if isinstance(content, DeferredContent) else size_of(content)
+            size = size_of(content)
         has_handoffs = False
         if content.caps:
             size += len(content.caps) * CAPABILITY_BYTES
@@ -133,13 +134,21 @@ class Questions:
         number = self._ids.allocate()
         try:
             is_forwarded = content.__class__ is RpcMessage
-            content = wire.prepare(content)
+            if content.__class__ is not CallFrame:
+                content = wire.prepare(content)
+            is_frame = False
+            if content.__class__ is CallFrame:
+                is_forwarded = content.sender is not None
+                is_frame = connection.takes_frames and target[1] is None and send_to == CALLER
+                if not is_frame:  # the capability has a new target since the call was made
+                    content = wire.prepare(content.reader())
             caps = content.caps
             if caps:
                 descriptors = connection.exports.describe_capabilities(caps, is_past_gates=is_past_gates)
             question = self.entries[number] = Question(connection, number, descriptors)
             question.interface_id = interface_id
             question.is_forwarded = is_forwarded
+            question.is_frame = is_frame
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
         except (WetwareError, MemoryError) as error:  # a guest survives the latter
             self.entries.pop(number, None)
@@ -236,12 +245,19 @@ class Questions:
                 )
                 return
             content.caps = connection.imports.receive_all(descriptors)
-        if question.is_forwarded and isinstance(content, RpcMessage):
+        if question.is_forwarded and isinstance(content, RpcMessage | ReplyFrame):
             content.origin = connection
         question.set_results(content, descriptors)
         if not no_finish:
             connection.wire.finish(number, release_results=False)
         self._end(question)
+
+    def on_reply_frame(self, reply: ReplyFrame, descriptors: Sequence[Descriptor]) -> None:
+        """Handle a reply frame. Only one with capabilities needs a `Finish`."""
+        question = self.entries.get(reply.number)
+        if question is not None and not question.is_frame:
+            raise ProtocolError(f"question {reply.number} was not a frame, but its answer is one")
+        self.on_results(reply.number, reply, descriptors, release_params=False, no_finish=not descriptors)
 
     def drop_unreferenced(self, number: int, *, release_params: bool) -> bool:
         """Remove a question when its `Return` arrives, if nothing refers to the question any more.

@@ -162,6 +162,9 @@ class ImportCap(Cap):
             return self.gates[-1].probe()
         return self._host_connection.flow.probe(self) if self.target is None else self.resolved().probe()
 
+    def takes_frames(self) -> bool:
+        return self._host_connection.takes_frames
+
     def address(self) -> Target:
         """Return the message target for calls."""
         return (self.entry.id, None)

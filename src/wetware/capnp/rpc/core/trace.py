@@ -8,12 +8,15 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.rpc.core.decode import Decoder
+from wetware.capnp.rpc.core.frames import OBJECT_INTERFACE, Frame, read_message_or_frame
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.wire import (
+    CALLER,
     CANCELED,
     RESULTS_SENT_ELSEWHERE,
     TAKE_FROM_OTHER_QUESTION,
@@ -28,6 +31,7 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from wetware.capnp.rpc.core.frames import CallFrame, ReplyFrame
     from wetware.capnp.rpc.exceptions import CallError
     from wetware.capnp.wire.message import MessageReader
 
@@ -36,7 +40,7 @@ __all__ = ["describe"]
 _RETURN_KIND_LABELS: Final = {CANCELED: "cancelled", RESULTS_SENT_ELSEWHERE: "results kept"}
 
 
-def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | None = None) -> str:
+def describe(message: RpcMessage | Frame | bytes, names: Callable[[int, int], str] | None = None) -> str:
     """Describe a message in one line.
 
     Args:
@@ -44,12 +48,14 @@ def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | Non
         names: returns a method's name, given its interface id and method id.
     """
     try:
-        if not isinstance(message, RpcMessage):
-            message = RpcMessage(read_message(message).segments, None, DEFAULT_LIMITS)
-        # a separate reader, so that tracing does not use up the message's traversal limit
-        copy = RpcMessage(message.segments, None, DEFAULT_LIMITS)
+        if not isinstance(message, RpcMessage | Frame):
+            message = read_message_or_frame([*read_message(message).segments], None, DEFAULT_LIMITS)
         formatter = _MessageFormatter(names)
-        Decoder(formatter, formatter).handle(copy)
+        decoder = Decoder(formatter, formatter)
+        if isinstance(message, Frame):
+            decoder.handle_frame(copy(message))
+        else:  # a separate reader, so that tracing does not use up the message's traversal limit
+            decoder.handle(RpcMessage(message.segments, None, DEFAULT_LIMITS))
     except WetwareError as error:
         return f"malformed: {error}"
     return formatter.line
@@ -89,7 +95,7 @@ class _MessageFormatter:
         self.limits = Limits()
         self.line = ""
         self.tail_calls = False
-        self.answers = self.questions = self.imports = self.handoff = self
+        self.answers = self.questions = self.imports = self.exports = self.handoff = self
 
     def on_call(
         self,
@@ -97,7 +103,7 @@ class _MessageFormatter:
         target: Target,
         interface_id: int,
         method_id: int,
-        _content: RpcMessage,
+        _content: RpcMessage | Frame,
         descriptors: Sequence[Descriptor],
         _hints: int,
         send_to: int,
@@ -108,6 +114,16 @@ class _MessageFormatter:
         self.line = (
             f"call #{number} {_target(target)} {name}{_format_capabilities(descriptors)} ({size} bytes){keep}"
         )
+
+    def on_call_frame(self, call: CallFrame, descriptors: Sequence[Descriptor]) -> None:
+        target = (call.target, None)
+        self.on_call(call.number, target, OBJECT_INTERFACE, 0, call, descriptors, 0, CALLER, call.size)
+
+    def on_reply_frame(self, reply: ReplyFrame, descriptors: Sequence[Descriptor]) -> None:
+        self.on_results(reply.number, reply, descriptors, release_params=False, no_finish=not descriptors)
+
+    def on_name(self, number: int, name: str) -> None:
+        self.line = f"name {name!r:.80} as cap {number}"
 
     def on_bootstrap(self, number: int) -> None:
         self.line = f"bootstrap #{number}"
@@ -130,7 +146,7 @@ class _MessageFormatter:
     def on_results(
         self,
         number: int,
-        content: RpcMessage,
+        content: RpcMessage | Frame,
         descriptors: Sequence[Descriptor],
         *,
         release_params: bool,
