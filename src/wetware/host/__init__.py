@@ -13,11 +13,9 @@ and names, and `client_backlogs.py` bounds its unread replies.
 `guest_sessions.py` and `guest_connection.py` give a guest its session and its RPC connection.
 Features add capabilities through `extension.py`, and report through `Extension.metrics`.
 
-Direct calls. A Python guest passes the arguments for a granted function in one host call, without a
-connection or a login, and `direct_calls.py` forwards them to the capability in its session. A call still uses
-the connection if the process is traced, if it comes from another thread, if its arguments have handles or
-exceed 128 KiB, or if 64 calls are in progress. A reply with handles is kept until the guest takes it over its
-connection. Calls to an interpreter are refused between its steps. `exports.py` serves a component's exports.
+Calls. A Python guest calls its granted objects over its connection, by name and without a login. Calls to an
+interpreter are refused between its steps. `exports.py` serves a component's exports, and `import_calls.py`
+its imports.
 
 Load. `run_gate.py` queues the runs of gateways and kept sandboxes by the node's cores and memory, and
 `run_clock.py` times them without those waits. `memory_pressure.py` decides what happens when memory is short.

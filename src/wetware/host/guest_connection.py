@@ -466,7 +466,7 @@ class Bootstrap(Terminal_Server, ProcessInit_Server, GuestCalls_Server):
         return {"process": self._guest.itself()}
 
     async def take_reply(self, *, number: int, context: object) -> NoReturn:
-        raise FailedError("this node refuses direct calls, so it keeps no replies")
+        raise FailedError("this node keeps no replies: call the capability over this connection")
 
     async def set_idle(self, *, idle: bool, context: object) -> None:
         self._guest.set_idle(is_idle=idle)

@@ -3,7 +3,8 @@
 
 interface HostObject {
   # A function, or an object with methods. Arguments and results are plain data: JSON as defined in
-  # `wetware/base/values/plain_data.py`.
+  # `wetware/base/values/plain_data.py`. Wetware's own programs replace the messages of `call` by frames
+  # (`wetware/capnp/rpc/core/frames.py`) if both ends of a connection ask for that.
 
   call @0 (method :Text, arguments :Data, number :Text, handles :List(HostObject), secret :UInt64,
            shapes :Data, parts :Data, acceptsParts :Bool)
@@ -32,7 +33,7 @@ interface GuestCalls {
   # What the bootstrap capability of a guest's connection offers for its calls.
 
   takeReply @0 (number :UInt64) -> (result :Data, raised :Text, message :Text, handles :List(HostObject));
-  # Return the extended reply to a direct call (`call-object` in `guest.wit`), which has passed all leashes.
+  # Obsolete: it always fails. Saved interpreters call it only for a reply to `call-object` (`guest.wit`).
 
   setIdle @1 (idle :Bool) -> ();
   # Say whether an interpreter is between snippets. Calls to its objects then fail, instead of waiting.

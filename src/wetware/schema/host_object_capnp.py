@@ -51,7 +51,8 @@ class HostObject_CallResults_Promise(_rt.PendingCall[HostObject_CallResults]): _
 
 class HostObject(_rt.Client, id=0xa7080844b48ebfb6):
     """A function, or an object with methods. Arguments and results are plain data: JSON as defined in
-    `wetware/base/values/plain_data.py`.
+    `wetware/base/values/plain_data.py`. Wetware's own programs replace the messages of `call` by frames
+    (`wetware/capnp/rpc/core/frames.py`) if both ends of a connection ask for that.
     """
     __slots__ = ()
     CallParams: _rt.TypeAlias = "HostObject_CallParams"
@@ -129,7 +130,7 @@ class GuestCalls(_rt.Client, id=0xe3641cdc820a072b):
     Server: _rt.TypeAlias = "GuestCalls_Server"
     @_rt.method(0)
     def take_reply(self, **params: _rt.Unpack[GuestCalls_TakeReplyParams_Fields]) -> GuestCalls_TakeReplyResults_Promise:
-        """Return the extended reply to a direct call (`call-object` in `guest.wit`), which has passed all leashes."""
+        """Obsolete: it always fails. Saved interpreters call it only for a reply to `call-object` (`guest.wit`)."""
         ...
     @_rt.method(1)
     def set_idle(self, **params: _rt.Unpack[GuestCalls_SetIdleParams_Fields]) -> _rt.Empty_Promise:

@@ -19,8 +19,9 @@ A result's type hint selects its fields (`ResultHint`), and so does that of a ca
 `inherited_hints.py` finds the hints that a method or a generator does not have itself. `undeclared_data.py`
 refuses a value of another shape.
 
-Large bytes, text and arrays travel raw, beside the plain data (`base/values/raw_parts.py`), if their receiver
-takes that (`calls_with_parts.py`). A value beyond the limit of a call needs `Large` (`large_values.py`).
+A call travels as a frame with MessagePack (`capnp/rpc/core/frames.py`) if its receiver takes that, and
+otherwise as a message with JSON (`json_calls.py`). A value beyond the limit of a call needs `Large`
+(`large_values.py`).
 
 An actor's calls differ in a few ways, which `actor_role.py` lists. `offered_types.py` answers the calls
 with which programs of 0.5.0 reach an actor by name. `keyed_view.py` is one key of a granted class.

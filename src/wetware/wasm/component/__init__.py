@@ -5,7 +5,7 @@ host calls. `linkage.py` resolves its imports, `program.py` runs it, and `handle
 resources. `http_handler.py` runs one that serves a wasi:http request.
 
 A component can also have functions of its own (`own_functions.py`), whose types `wasm/unsafe/reflection.py`
-reads and whose values `plain_values.py` converts. Its imports are direct calls of its capabilities
+reads and whose values `plain_values.py` converts. Its imports are calls of its capabilities
 (`import_calls.py`). Its exports are a `HostObject` (`host/exports.py`), whose calls travel undecoded on the
 process's request stream to `export_calls.py`. `post_return.py` keeps the component from running while
 wasmtime holds an uncharged result.

@@ -79,7 +79,8 @@ class Caller(Waker, Protocol):
         limits: The process's limits.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
         network: The network that the guest's sockets reach.
-        calls: The process's direct calls; None if it must make all calls over its RPC connection.
+        calls: The call of a component's import, or of a subprocess to the installer; None if it has neither.
+        waiting_exchange: Set in a worker, for a process with a channel.
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         has_own_data: Whether a component has made a host call that other processes could not share.
         handles: A component's resource table.
