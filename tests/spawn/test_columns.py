@@ -175,3 +175,9 @@ def test_nested_columns_are_built_in_steps():
     rows = [{"children": [{"children": []}] * 5000}]
     steps = list(converting_each([rows], [list[Node]], "rows"))
     assert max(steps) < BRIEF_VALUES < 5000 <= sum(steps)
+
+
+def test_long_lists_are_copied_one_at_a_time():
+    lists = [[number] * 10_000 for number in range(3)]
+    assert len(list(converting_each([lists], [list[tuple]], "lists"))) > len(lists)
+    assert convert_value(lists, list[tuple], "lists") == [tuple(each) for each in lists]
