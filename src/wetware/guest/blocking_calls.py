@@ -49,26 +49,32 @@ def calling(name: str, arguments: Sequence[object]) -> Steps[object]:
     """Like `call_and_block`. Its caller can be interrupted between steps. Closing it cancels the call."""
     running = cast("GuestLoop | None", asyncio._get_running_loop())  # noqa: SLF001 - documented
     is_own_loop = running is None and connected_loop() is None
-    loop = running or connected_loop() or new_event_loop()
+    loop = connected_loop() or running or new_event_loop()
     asyncio._set_running_loop(loop)  # noqa: SLF001 - as above
-    answer = None
     try:
-        link = link_on(loop)
-        hook = link.peer.connection.imports.named(name)
-        call = encode_for(hook, "", arguments, {}, _UNTYPED)
-        content = content_of(call, (), _UNTYPED) if isinstance(call, EncodedCall) else call
-        answer = hook.send(OBJECT_INTERFACE, 0, content)
-        while not answer.done:
-            loop.poll_connection(_WAIT_SECONDS)
-            yield 1
-        return finish(reading_outcome(reply_of(answer), "", _UNTYPED))
+        with loop.accepting_callbacks():
+            return (yield from _calling_on(loop, name, arguments))
     finally:
-        if answer is not None and not answer.done:
-            answer.cancel()
-            link.flush()
         asyncio._set_running_loop(running)  # noqa: SLF001 - as above
         if is_own_loop:
             loop.close()
+
+
+def _calling_on(loop: GuestLoop, name: str, arguments: Sequence[object]) -> Steps[object]:
+    link = link_on(loop)
+    hook = link.peer.connection.imports.named(name)
+    call = encode_for(hook, "", arguments, {}, _UNTYPED)
+    content = content_of(call, (), _UNTYPED) if isinstance(call, EncodedCall) else call
+    answer = hook.send(OBJECT_INTERFACE, 0, content)
+    try:
+        while not answer.done:
+            loop.poll_connection(_WAIT_SECONDS)
+            yield 1
+    finally:
+        if not answer.done:
+            answer.cancel()
+            link.flush()
+    return finish(reading_outcome(reply_of(answer), "", _UNTYPED))
 
 
 def call_installer(method: str, arguments: Sequence[object]) -> LocalReply:

@@ -195,4 +195,4 @@ class HostSelector(selectors.BaseSelector):
     def close(self) -> None:
         self._keys.clear()
         self._sockets.clear()
-        self.interest = 0
+        self.update_interest()  # the RPC connection outlives its loop

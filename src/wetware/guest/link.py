@@ -10,7 +10,7 @@ Invariants:
 3. The connection ends when either side closes it. Data sent before that is still delivered if the host
    accepts it in time.
 4. A process has one connection, on one event loop. Another loop takes it over only while the first does not
-   run, and has neither calls nor capabilities on it.
+   run, and has neither calls nor capabilities on it. Otherwise its calls are relayed (`relay.py`).
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import deque
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.capnp.rpc.core.limits import Limits
@@ -27,15 +28,17 @@ from wetware.capnp.rpc.transport import Link, Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError
 from wetware.guest import host
+from wetware.guest.loop import CLAIMING
 from wetware.schema.host_object_capnp import HostObject
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["CONNECTIONS", "HOST_CONNECTION_OPTIONS", "GuestLink", "connected_loop", "link_on"]
+__all__ = ["CONNECTIONS", "HOST_CONNECTION_OPTIONS", "GuestLink", "connected_loop"]
+__all__ += ["link_if_free", "link_on", "pinned_loop"]
 
 HOST_CONNECTION_OPTIONS: Final = Options(
     limits=Limits(
@@ -112,18 +115,17 @@ class GuestLink(Link):
         """Whether either side holds a capability of the other, apart from the granted ones by name."""
         return bool(self.peer.connection.imports.entries or self.peer.connection.exports.entries)
 
-    def move_to(self, loop: GuestLoop) -> None:
-        """Let the running loop take over the connection (invariant 4). Raises `LocalError`."""
-        if self._loop.is_running() or self.has_open_calls or self.has_capabilities:
-            raise LocalError(
-                "this program is already connected to its host in another event loop: close that loop first"
-            )
+    def move_to(self, loop: GuestLoop) -> bool:
+        """Let the running loop take over the connection. Return False if invariant 4 forbids that."""
+        if self._loop.is_running() or _pins or self.has_open_calls or self.has_capabilities:
+            return False
         if not self._is_shut_down:
             loop.check_no_connection()
             self._loop.detach_connection(self)
             loop.attach_connection(self)
         self._loop = loop
         self.use_runner(Runner.current())
+        return True
 
     # --- called by the event loop
     def handle_queued_messages(self) -> None:
@@ -300,6 +302,7 @@ class GuestLink(Link):
 
 CONNECTIONS: Final[list[Connection]] = []
 """This process's connection, once it exists."""
+_pins: Final[list[None]] = []
 
 
 def connected_loop() -> GuestLoop | None:
@@ -307,12 +310,31 @@ def connected_loop() -> GuestLoop | None:
     return cast("GuestLoop", CONNECTIONS[0].link.runner.loop) if CONNECTIONS else None
 
 
+@contextmanager
+def pinned_loop() -> Iterator[GuestLoop]:
+    """Keep the open connection on its event loop, and yield that."""
+    with CLAIMING:
+        _pins.append(None)
+    try:
+        yield cast("GuestLoop", connected_loop())
+    finally:
+        _pins.pop()
+
+
+def link_if_free(loop: GuestLoop) -> GuestLink | None:
+    """Return the connection for the running loop, opening it if necessary; None if another needs it."""
+    with CLAIMING:
+        if not CONNECTIONS:
+            host.require_sandbox()
+            CONNECTIONS.append(Vat(options=HOST_CONNECTION_OPTIONS).over(lambda *how: GuestLink(loop, *how)))
+        link = cast("GuestLink", CONNECTIONS[0].link)
+        return link if link.runner.loop is loop or link.move_to(loop) else None
+
+
 def link_on(loop: GuestLoop) -> GuestLink:
-    """Return the connection for use on the running loop, and open it if necessary. Raises `LocalError`."""
-    if not CONNECTIONS:
-        host.require_sandbox()
-        CONNECTIONS.append(Vat(options=HOST_CONNECTION_OPTIONS).over(lambda *how: GuestLink(loop, *how)))
-    link = cast("GuestLink", CONNECTIONS[0].link)
-    if link.runner.loop is not loop:
-        link.move_to(loop)
+    """Like `link_if_free`, but raises `LocalError`."""
+    if (link := loop.link or link_if_free(loop)) is None:
+        raise LocalError(
+            "this program is already connected to its host in another event loop: close that loop first"
+        )
     return link

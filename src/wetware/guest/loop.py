@@ -26,8 +26,9 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Callable, Collection, Mapping
-from threading import get_ident, main_thread
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from threading import RLock, get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.pending import set_inline_waiter
@@ -41,11 +42,13 @@ if TYPE_CHECKING:
     from wetware.guest.link import GuestLink
     from wetware.guest.serving.stream import RequestStream
 
-__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "new_event_loop", "prepare_loop"]
+__all__ = ["CLAIMING", "CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "new_event_loop", "prepare_loop"]
 
 CONNECTION_LOST_MESSAGE: Final = "this connection did not survive saving the session: connect again"
 MAX_CANCELLED_TIMERS: Final = 100
 """With more cancelled timers than this, asyncio's standard iteration runs to purge them."""
+CLAIMING: Final = RLock()
+"""Held while a thread starts or reopens a loop, or takes the RPC connection for one."""
 
 _DEBUG_VARIABLE: Final = "PYTHONASYNCIODEBUG"
 _LOOKUP_OPTIONS: Final = ("family", "type", "proto", "flags")
@@ -92,17 +95,25 @@ class GuestLoop(asyncio.SelectorEventLoop):
         if self._host.link is None or self.is_running():
             super().close()
             return
-        self._closed = True
         self._scheduled.clear()  # type: ignore[attr-defined]  # private to asyncio
         self._timer_cancelled_count = 0
         self._host.close()
+        self._closed = True  # last: from now on, another thread may reopen it
 
     def reopen(self) -> None:
         """Reopen the loop after `close`, resetting everything except the RPC connection."""
         self._closed = self._asyncgens_shutdown_called = self._executor_shutdown_called = False
         self._exception_handler = self._default_executor = None
         self.set_task_factory(None)
-        self._host.update_interest()
+
+    @contextmanager
+    def accepting_callbacks(self) -> Iterator[None]:
+        """Let the RPC connection schedule callbacks, even if its loop is closed."""
+        was_closed, self._closed = self._closed, False
+        try:
+            yield
+        finally:
+            self._closed = self._closed or was_closed
 
     def serve(self, requests: RequestStream) -> None:
         """Start receiving HTTP requests and sending their responses."""
@@ -136,11 +147,6 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def has_open_questions(self) -> bool:
         """Whether a call on the RPC connection is in flight, and was not cancelled."""
         return self._host.link is not None and self._host.link.has_open_calls
-
-    @property
-    def is_running_in_main_thread(self) -> bool:
-        """Whether the program's main thread is running it."""
-        return bool(self._thread_id == main_thread().ident)  # type: ignore[attr-defined]  # private to asyncio
 
     @property
     def is_reading_stdin(self) -> bool:
@@ -234,7 +240,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     ) -> None:
         """Call `first`, then poll the RPC connection and run the selected callbacks until none is ready.
 
-        This is for another thread, while the loop's own thread is paused inside a callback (`relay.py`).
+        This is for `relay.py`, while the loop does not run, or its thread is paused inside a callback.
         """
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
         length, debug = len(ready), self.get_debug()
@@ -258,16 +264,19 @@ class GuestLoop(asyncio.SelectorEventLoop):
             self._debug = debug
 
     def _run_forever_setup(self) -> None:
-        super()._run_forever_setup()  # type: ignore[misc]  # asyncio's hook for subclasses
+        with CLAIMING:
+            super()._run_forever_setup()  # type: ignore[misc]  # asyncio's hook for subclasses
         if threads.is_main():  # there is one shortcut for the whole process
             set_inline_waiter(self.wait_without_yielding)
 
     def _run_forever_cleanup(self) -> None:
-        super()._run_forever_cleanup()  # type: ignore[misc]  # asyncio's hook for subclasses
-        if threads.is_main():
-            set_inline_waiter(None)
-        if self._host.link is not None:
-            self._host.link.flush()  # no poll follows that would write it
+        try:
+            if self._host.link is not None:  # first: afterwards, another thread may use the connection
+                self._host.link.flush()  # no poll follows that would write it
+        finally:
+            super()._run_forever_cleanup()  # type: ignore[misc]  # asyncio's hook for subclasses
+            if threads.is_main():
+                set_inline_waiter(None)
 
     def _seconds_until_timer(self) -> float | None:
         """Return the seconds until the next timer, or None if there is none."""
@@ -381,10 +390,11 @@ _spare_loops: Final[list[GuestLoop]] = []
 
 def new_event_loop() -> GuestLoop:
     """Reopen and return the closed loop that holds the RPC connection, or else create a new loop."""
-    for loop in _connected_loops:
-        if loop.is_closed():
-            loop.reopen()
-            return loop
+    with CLAIMING:
+        for loop in _connected_loops:
+            if loop.is_closed():
+                loop.reopen()
+                return loop
     # A loop reads these settings when it is created.
     is_spare_usable = _DEBUG_VARIABLE not in os.environ and not sys.flags.dev_mode
     # No call may come between the test and `pop`, or another thread could take the loop there.

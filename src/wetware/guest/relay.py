@@ -4,6 +4,9 @@ The call runs as a task on that loop. If the main thread is not running the loop
 waiting in `ThreadPoolExecutor.map`, the calling threads take turns to run it. If the loop is
 running but stuck in a callback, for example in a task that joins the calling thread, the calling thread runs
 only the relayed calls and the RPC connection. The snippet's other tasks keep waiting, as asyncio promises.
+
+Any program may have several loops, of which one has the connection (`link.py`). `forward` relays the calls of
+the others in the same way, but never runs that loop, because its owner may start or close it at any time.
 """
 
 from __future__ import annotations
@@ -13,16 +16,17 @@ import contextlib
 import sys
 import threading
 from asyncio.events import Handle
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import host, threads
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator
+    from collections.abc import Callable, Container, Coroutine, Iterator
 
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["ACTIVE_RELAYS", "Relay", "is_relayed"]
+__all__ = ["ACTIVE_RELAYS", "Relay", "forward", "is_relayed"]
 
 LOOP_TIME_SLICE_SECONDS: Final = 0.02
 """The longest that a thread runs the loop, or waits, before it lets another thread take the loop."""
@@ -128,16 +132,63 @@ class Relay:
             if not _is_in_user_callback(loop):  # it may have moved on before it was paused
                 return False
             with _replace_running_loop(loop):
-                loop.run_selected_callbacks(self._serves_relayed_calls, start)
+                loop.run_selected_callbacks(partial(_serves_calls, self.tasks), start)
         finally:
             host.set_thread_exclusive(alone=False)
         return True
 
-    def _serves_relayed_calls(self, callback: object) -> bool:
-        """Return whether a callback belongs to a relayed call or to the RPC connection."""
-        if isinstance(owner := getattr(callback, "__self__", None), asyncio.Task):
-            return owner in self.tasks
-        return str(getattr(callback, "__module__", "")).startswith(_RPC_MODULE_PREFIXES)
+
+async def forward(loop: GuestLoop, work: Coroutine[object, object, object]) -> object:
+    """Run a call on the event loop that has the connection. The caller's own loop continues meanwhile."""
+    own, tasks = asyncio.get_running_loop(), list[asyncio.Task[object]]()
+    finished = own.create_future()
+
+    def start() -> None:
+        tasks.append(task := loop.create_task(work))
+        asyncio._unregister_task(task)  # noqa: SLF001 - or the end of that loop's `asyncio.run` would cancel it
+        _FORWARDED.add(task)
+        task.add_done_callback(finish)
+
+    def finish(task: asyncio.Task[object]) -> None:
+        _FORWARDED.discard(task)
+        with contextlib.suppress(RuntimeError):  # the caller has left, and closed its loop
+            own.call_soon_threadsafe(finished.set_result, None)
+
+    def cancel() -> None:
+        tasks[0].cancel()
+
+    interval = FIRST_POLL_INTERVAL_SECONDS
+    try:
+        _advance_forwarded_calls(loop, start)
+        while not (tasks and tasks[0].done()):
+            if not (await asyncio.wait([finished], timeout=interval))[0]:
+                _advance_forwarded_calls(loop, None)
+                interval = min(2 * interval, LOOP_TIME_SLICE_SECONDS)
+    except asyncio.CancelledError:
+        _advance_forwarded_calls(loop, cancel)
+        raise
+    return tasks[0].result()
+
+
+def _advance_forwarded_calls(loop: GuestLoop, callback: Callable[[], None] | None) -> None:
+    """Schedule a callback, and advance the forwarded calls unless the loop is about to do that itself."""
+    host.set_thread_exclusive(alone=True)
+    try:
+        with loop.accepting_callbacks():
+            if callback is not None:
+                loop.call_soon_threadsafe(callback)
+            if not loop.is_running() or _is_in_user_callback(loop):
+                with _replace_running_loop(loop):
+                    loop.run_selected_callbacks(partial(_serves_calls, _FORWARDED), None)
+    finally:
+        host.set_thread_exclusive(alone=False)
+
+
+def _serves_calls(tasks: Container[object], callback: object) -> bool:
+    """Return whether a callback belongs to one of these relayed calls, or to the RPC connection."""
+    if isinstance(owner := getattr(callback, "__self__", None), asyncio.Task):
+        return owner in tasks
+    return str(getattr(callback, "__module__", "")).startswith(_RPC_MODULE_PREFIXES)
 
 
 def is_relayed() -> bool:
@@ -145,7 +196,8 @@ def is_relayed() -> bool:
 
     Such a task must not wait for the snippet's tasks, which may be waiting for that thread.
     """
-    return bool(ACTIVE_RELAYS) and asyncio.current_task() in ACTIVE_RELAYS[0].tasks
+    task = asyncio.current_task()
+    return task in _FORWARDED or (bool(ACTIVE_RELAYS) and task in ACTIVE_RELAYS[0].tasks)
 
 
 @contextlib.contextmanager
@@ -177,3 +229,4 @@ def _is_in_user_callback(loop: Any) -> bool:
 
 ACTIVE_RELAYS: Final[list[Relay]] = []
 """The relay of this process, if it runs snippets."""
+_FORWARDED: Final[set[asyncio.Task[object]]] = set()
