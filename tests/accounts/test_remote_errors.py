@@ -75,17 +75,14 @@ async def test_guest_cannot_forge_the_code_or_the_fields_of_an_error(tmp_path):
 
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.slow
-async def test_direct_call_gives_a_guest_the_fields_of_an_error():
+async def test_call_by_name_gives_a_guest_the_fields_of_an_error():
     class Full(HostObject_Server):
         async def call(self, **_):
             raise LimitError("full", limit="seats", allowed=2)
 
     source = "try: await full()\nexcept Exception as e: print(e, e.limit, e.allowed)"
-    older = "from wetware.guest import direct_calls\ndirect_calls._numbers = iter([1])\n"
     async with Node() as node:
-        for start, expected in ("", "full seats 2\n"), (older, "full  None\n"):
-            result = await node.run(start + source, capabilities={"full": Full()})
-            assert result.stdout == expected
+        assert (await node.run(source, capabilities={"full": Full()})).stdout == "full seats 2\n"
 
 
 async def test_pool_does_not_retry_a_limit_that_every_node_refuses(tmp_path):

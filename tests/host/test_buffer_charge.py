@@ -145,7 +145,7 @@ async def test_last_calls_of_a_guest_are_handled_even_if_they_take_several_turns
 
 
 @pytest.mark.slow
-async def test_arguments_of_direct_calls_are_charged_until_the_calls_end():
+async def test_arguments_of_calls_by_name_are_charged_until_the_calls_end():
     gate = asyncio.Event()
 
     async def hold(_text):

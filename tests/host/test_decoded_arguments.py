@@ -5,10 +5,11 @@ import threading
 from unittest.mock import Mock
 
 import pytest
+from raw_calls import raw_guests
+from waiting import until
 
 from wetware import Limits, Node, leash
 from wetware.base.values import plain_data
-from wetware.host.direct_calls import DirectCalls
 from wetware.spawn.calls.host_objects import exported
 from wetware.spawn.calls.object_server import MAX_CONCURRENT_CALLS
 from wetware.spawn.calls.typed import bind
@@ -20,28 +21,36 @@ GRANTS = {
 }
 
 
+@pytest.mark.parametrize("route", ["frame", "import"])
 @pytest.mark.parametrize("grant", GRANTS)
-async def test_decoded_arguments_are_charged_until_the_call_ends(grant):
-    started, gate, answered = asyncio.Event(), asyncio.Event(), asyncio.Event()
+async def test_decoded_arguments_are_charged_until_the_call_ends(grant, route):
+    started, gate, replies = asyncio.Event(), asyncio.Event(), []
 
     async def hold(_value):
         started.set()
         return await gate.wait()
 
-    calls, guest = DirectCalls({"f": GRANTS[grant](hold)}, ()), Mock(wake=answered.set)
-    assert calls.send(guest, 1, "f", "", plain_data.encode([[[[]] * 5000], {}]))
-    calls.deliver()
-    await started.wait()
-    assert 300_000 < calls.held_bytes() < 450_000
-    assert calls.take_reply(guest, 1) is None
-    gate.set()
-    await answered.wait()
-    assert calls.take_reply(guest, 1).startswith("r")
-    assert calls.held_bytes() == 0
+    def held_bytes():
+        return sum(source() for source in guest.process.buffers._sources)
+
+    granted, value = {"f": GRANTS[grant](hold)}, [[]] * 5000
+    async with raw_guests(granted) as (guest,):
+        if route == "frame":
+            guest.send(1, "f", value)
+        else:
+            guest.process.open_import_calls(granted)
+            guest.process.import_calls.start(b"f\0\0" + plain_data.encode([[value], {}]), replies.append)
+        await started.wait()
+        assert 300_000 < held_bytes() < 450_000
+        assert (guest.reply(1), replies) == (None, [])
+        gate.set()
+        await until(lambda: guest.reply(1) or replies)
+        assert replies[0].startswith("r") if replies else not guest.reply(1).raised
+        assert held_bytes() == len("".join(replies))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [80_000, 200_000], ids=["direct", "connection"])
+@pytest.mark.parametrize("count", [80_000, 200_000])
 async def test_process_is_ended_if_its_decoded_arguments_exceed_its_limit(count):
     async def hold(_value):
         await asyncio.Event().wait()

@@ -6,22 +6,25 @@ import random
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
 from isolated_node import ON_BOTH_NODES
+from raw_calls import raw_guests
 from session_parts import steps_of
 
 from wetware import Cluster, Membrane, Node, connect, leash
 from wetware.base import steps
 from wetware.base.steps import finish, in_steps
 from wetware.base.values import plain_data, plain_steps
+from wetware.base.values.message_pack import unpack
 from wetware.base.values.plain_steps import decoding, encoding
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.host.direct_calls import DirectCalls
 from wetware.sandbox import session_streams, step_meter, step_runner
 from wetware.sandbox.replies import encode_inputs, encode_request
+from wetware.schema.host_object_capnp import HostObject_CallResults
 from wetware.spawn.calls import object_server
 from wetware.spawn.calls.host_objects import exported
 
@@ -44,11 +47,6 @@ class Product:
 @pytest.fixture(autouse=True)
 def shortest_steps(monkeypatch):
     monkeypatch.setattr(steps, "STEP_NS", 0)
-
-
-def send(calls, number, name, value):
-    assert calls.send(Mock(), number, name, "", plain_data.encode([[value], {}]))
-    calls.deliver()
 
 
 async def turns_until(is_done):
@@ -113,14 +111,14 @@ async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
         return held
 
     seen, charges = [], []
-    own, other = DirectCalls({"f": grant(), "g": grant()}, ()), DirectCalls({"f": grant()}, ())
-    own.sender.on_cpu = charges.append
-    send(own, 0, "f", [{"a": 1}] * 10_000)
-    send(other, 0, "f", [])
-    for number in range(1, 60):  # one in each iteration, so that they meet every stage of the large call
-        send(own, number, "fg"[number % 2], [{"a": 1}] * number)
-        await asyncio.sleep(0)
-    await turns_until(lambda: len(seen) == 61)
+    async with raw_guests({"f": grant(), "g": grant()}, {"f": grant()}) as (own, other):
+        own.sender.on_cpu = charges.append
+        own.send(0, "f", [{"a": 1}] * 10_000)
+        other.send(0, "f", [])
+        for number in range(1, 60):  # one in each iteration, so that they meet every stage of the large call
+            own.send(number, "fg"[number % 2], [{"a": 1}] * number)
+            await asyncio.sleep(0)
+        await turns_until(lambda: len(seen) == 61)
     assert seen == [0, 10_000, *range(1, 60)]
     assert len(charges) >= 10
     assert not steps.QUEUES
@@ -128,35 +126,38 @@ async def test_large_call_keeps_its_order_and_delays_only_its_sender(leashes):
 
 @pytest.mark.guarantee("large-calls")
 @pytest.mark.slow
-async def test_large_result_is_encoded_in_steps_as_it_was_returned():
+async def test_large_result_is_sent_as_it_was_returned_and_in_steps_if_it_needs_json():
     rows, charges = [[1] for _ in range(10_000)], []
-    calls = DirectCalls({"f": exported(lambda _: rows)}, ())
-    calls.sender.on_cpu = charges.append
-    send(calls, 1, "f", None)
-    rows[-1].clear()
-    await turns_until(lambda: calls.oldest_answered_call(Mock()))
-    assert plain_data.decode(calls.take_reply(Mock(), 1)[1:].encode()) == [[1]] * 10_000
-    assert len(charges) >= 10
-    rows.append(Decimal("1.5"))
-    send(calls, 2, "f", None)
-    rows[0].clear()
-    assert await turns_until(lambda: calls.oldest_answered_call(Mock())) >= 10
-    assert (reply := calls.take_reply(Mock(), 2)).startswith("r[[1],")
-    assert reply.endswith('[],"1.5"]')
+    async with raw_guests({"f": lambda: rows}) as (guest,):
+        guest.sender.on_cpu = charges.append
+        guest.send(1, "f")
+        rows[-1].clear()
+        await turns_until(lambda: guest.reply(1))
+        assert unpack(guest.reply(1).result) == [[1]] * 10_000
+        for number, (last, received) in enumerate([(2**70, 2**70), (Decimal("1.5"), "1.5")], 2):
+            rows = [*([1] for _ in range(10_000)), 2**70, last]
+            charges.clear()
+            guest.send(number, "f")
+            rows[0].clear()
+            assert await turns_until(partial(guest.reply, number)) >= 10
+            content = guest.reply(number).results.content.as_struct(HostObject_CallResults).result
+            assert plain_data.decode(bytes(content)) == [*[[1]] * 10_000, 2**70, received]
+            assert len(charges) >= 10
 
 
 async def test_small_call_with_an_endless_check_can_be_cancelled():
     def evaluate(_term: Sum | None):
         return 42
 
-    term, calls = 0, DirectCalls({"f": exported(evaluate)}, ())
+    term = 0
     for _ in range(50):
         term = {"of": term}
-    send(calls, 1, "f", term)
-    send(calls, 2, "f", None)
-    calls.cancel(Mock(), 1)
-    calls.deliver()
-    await turns_until(lambda: calls.take_reply(Mock(), 2) == "r42")
+    async with raw_guests({"f": evaluate}) as (guest,):
+        guest.send(1, "f", term)
+        guest.send(2, "f", None)
+        guest.cancel(1)
+        await turns_until(lambda: guest.reply(2))
+        assert unpack(guest.reply(2).result) == 42
 
 
 @pytest.mark.guarantee("large-calls")
@@ -171,49 +172,45 @@ async def test_kill_and_revocation_overtake_a_large_call_but_a_cancellation_does
     seen, held, membrane = [], exported(save), Membrane()
     for _ in range(leashes):
         held = leash(held, record=lambda _: None).client
-    calls = DirectCalls({"f": membrane.wrap(held) if event == "revoke" else held}, ())
-    send(calls, 1, "f", [{"a": 1}] * 10_000)
-    send(calls, 2, "f", [])
-    if event == "cancel":
-        calls.cancel(Mock(), 1)
-        calls.cancel(Mock(), 2)
-        calls.deliver()
-        assert calls.held_bytes() > 80_000
-    else:
-        calls.close() if event == "kill" else membrane.revoke("no more")
-    async with asyncio.timeout(30):
-        while steps.QUEUES or (event == "cancel" and calls.held_bytes()):  # noqa: ASYNC110
-            await asyncio.sleep(0.001)
+    async with raw_guests({"f": membrane.wrap(held) if event == "revoke" else held}) as (guest,):
+        guest.send(1, "f", [{"a": 1}] * 10_000)
+        guest.send(2, "f", [])
+        if event == "cancel":
+            guest.cancel(1)
+            guest.cancel(2)
+            assert guest.process.connection._held_bytes() > 80_000
+        else:
+            guest.process.kill() if event == "kill" else membrane.revoke("no more")
+        async with asyncio.timeout(30):
+            while steps.QUEUES or guest.answers.running:  # noqa: ASYNC110
+                await asyncio.sleep(0.001)
     assert seen == ([10_000, 0] if event == "cancel" else [])
 
 
 UNAWAITED = """
 import asyncio
-await started("x" * {padding})
-tasks = [asyncio.ensure_future(save([{{"a": 1}}] * count)) for count in (5000, 1)]
+await started("")
+tasks = [asyncio.ensure_future(save([{"a": 1}] * count)) for count in (5000, 1)]
 await asyncio.sleep(0.05)
 """
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("padding", [0, 300_000], ids=["direct", "connected"])
 @pytest.mark.parametrize(
     "how",
     ["run", *(pytest.param(each, marks=pytest.mark.slow) for each in ("isolated", "client", "session"))],
 )
-async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_returns(
-    how, padding, tmp_path, monkeypatch
-):
+async def test_large_call_that_is_not_awaited_is_delivered_before_the_run_returns(how, tmp_path, monkeypatch):
     def save(rows: list[Row]):
         seen.append(len(rows))
 
     async def late(call, work, size):
-        if 30_000 < size < 100_000:
+        if 15_000 < size < 100_000:
             await asyncio.sleep(0.2)
         return await in_steps_for(call, work, size)
 
     monkeypatch.setattr(object_server, "in_steps_for", late)
-    seen, source = [], UNAWAITED.format(padding=padding)
+    seen, source = [], UNAWAITED
     spec = {"capabilities": {"save": save, "started": lambda _: None}}
     async with Node() as node, AsyncExitStack() as stack:
         if how == "client":

@@ -322,12 +322,12 @@ async def test_missing_or_unsupported_import_of_spin_points_to_the_guide(start, 
 
 @pytest.mark.slow
 @IN_THE_NODE
-async def test_imports_that_a_worker_cannot_relay_fail_the_spawn(start, monkeypatch):
-    monkeypatch.setattr("wetware.wasm.isolation.relayed_calls.MAX_NAMES", 1)
-    talking = importing("a:b/one").replace(b"(component", b'(component (import "ww:guest/host" (instance))')
-    for program in talking, importing("a:b/one", "a:b/two"):
-        with pytest.raises(LocalError, match="an isolated component cannot import"):
-            await start.node.spawn(program, capabilities={"one": Peer(), "two": Peer()}, isolation="process")
+async def test_worker_relays_any_number_of_imports_also_beside_a_connection(start):
+    talking = importing("a:b/c0").replace(b"(component", b'(component (import "ww:guest/host" (instance))')
+    granted = {f"c{number}": Peer() for number in range(300)}
+    for program in talking, importing(*(f"a:b/{name}" for name in granted)):
+        async with await start.node.spawn(program, capabilities=granted, isolation="process") as process:
+            assert await (await process.capability()).f() is None
 
 
 @pytest.mark.guarantee("component-functions")

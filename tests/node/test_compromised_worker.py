@@ -7,13 +7,14 @@ import random
 import signal
 import socket
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from node_guests import CAP
-from waiting import until
+from waiting import can_read, until
 
 from wetware import Limits, LocalError, exported
-from wetware.host.direct_calls import MAX_OPEN_CALLS, DirectCalls
+from wetware.host.import_calls import MAX_OPEN_CALLS, ImportCalls
 from wetware.process.reasons import Exited, Killed, Limit
 from wetware.wasm.isolation import guest as guest_module
 from wetware.wasm.isolation import guest_stack, messages, network_server
@@ -37,6 +38,8 @@ REPORTS = [
 ]
 EXIT = encode_message(messages.GUEST_ENDED, json.dumps(REPORTS[0]).encode())
 CONNECT = U32.pack(1) + U32.pack(80) + b"a.test"
+REQUEST = b'f\0\0[["a"],{}]'
+CALL = encode_message(messages.CALL_REQUEST, REQUEST)
 VALID = [
     (messages.WRITE_OUTPUT, b"\1" + bytes(600)),
     (messages.FLUSH_OUTPUT, b"\1"),
@@ -49,8 +52,7 @@ VALID = [
     (messages.LOOKUP_REQUEST, b"a.test"),
     (messages.CONNECT_REQUEST, CONNECT),
     (messages.CONNECTION_CLOSED, U32.pack(1)),
-    (messages.CALL_REQUEST, U64.pack(1) + U32.pack(1) + U32.pack(0) + b"f"),
-    (messages.CALL_CANCEL, U64.pack(1)),
+    (messages.CALL_REQUEST, REQUEST),
     (messages.CHANNEL_USED, b""),
 ]
 STRANGE = [-1, 1 << 64, 10**400, 1e308, float("inf"), float("nan"), "3", "\ud800", None, True, [], {}]
@@ -96,7 +98,7 @@ async def running(said=b"", *, channel=False, calls=None, is_python=False):
     if is_python:
         guest._code = SimpleNamespace(interpreter=object())
     if calls:
-        guest.relay_calls(calls, ["f"])
+        guest.relay_calls(calls)
     if channel:
         guest._relay_channel(Channel(connected=True), [], worker.channels)
     guest.start(worker.exit.set_result)
@@ -197,36 +199,63 @@ async def test_worker_with_an_output_limit_or_further_runs_gets_no_output_file(l
     assert (task.streams[1].kind, files) == ("node", [])
 
 
-def direct_call(number, name=b"f", method_size=0):
-    header = U64.pack(number) + U32.pack(len(name)) + U32.pack(method_size)
-    return encode_message(messages.CALL_REQUEST, header + name)
+def import_calls(function):
+    return ImportCalls(Mock(usages=()), {"f": exported(function)})
 
 
 @pytest.mark.parametrize(
-    "said",
+    ("request_", "expected"),
     [
-        direct_call(1, b"g"),
-        direct_call(1, b"\xff"),
-        direct_call(1, method_size=1),
-        encode_message(messages.CALL_REQUEST),
+        (b"g" + REQUEST[1:], b"f0no capability 'g' was granted"),
+        (b"\xff" + REQUEST[1:], b"f0no capability"),
+        (b"f\0\xff" + REQUEST[2:], b"xAttributeError"),
+        (b"f", b"xTypeError"),
+        (b"", b"f0no capability"),
     ],
-    ids=["not granted", "not text", "truncated", "empty"],
+    ids=["not granted", "not text", "method not text", "truncated", "empty"],
 )
-async def test_invalid_direct_call_is_a_protocol_error(said):
-    async with running(said, calls=DirectCalls({"f": exported(print)}, ())) as (_, worker):
+async def test_invalid_call_of_an_import_fails(request_, expected):
+    seen, said = [], encode_message(messages.CALL_REQUEST, request_)
+    async with running(said, calls=import_calls(seen.append).start) as (_, worker):
+        await until(lambda: can_read(worker.socket) and expected in worker.socket.recv(9999, socket.MSG_PEEK))
+        assert seen == []
+
+
+async def test_call_of_a_guest_without_imports_is_a_protocol_error():
+    async with running(CALL) as (_, worker):
         assert "violated the protocol" in str(await worker.exit)
 
 
-@pytest.mark.interpreted
-async def test_node_limits_the_open_calls_of_a_worker(monkeypatch):
-    started, calls = [], DirectCalls({"f": exported(print)}, ())
-    monkeypatch.setattr(DirectCalls, "_start", lambda _, call, __: started.append(call.number))
-    async with running(b"".join(map(direct_call, range(1000))), calls=calls) as (guest, worker):
-        await until(lambda: guest._server._pending and len(started) >= MAX_OPEN_CALLS)
-        assert started == list(range(MAX_OPEN_CALLS))
+async def test_worker_can_have_only_one_open_call():
+    started = []
+    async with running(CALL * 1000, calls=lambda request, _reply: started.append(request)) as (_, worker):
+        assert "before the reply to the last one" in str(await worker.exit)
+        assert started == [REQUEST]
+
+
+async def test_calls_wait_while_a_worker_does_not_read_the_replies():
+    started = []
+    calls = import_calls(lambda _: started.append(1) or "x" * (3 << 20))
+    async with running(CALL, calls=calls.start) as (guest, worker):
+        await until(lambda: guest._server._unsent and started and not calls.open_calls)
+        worker.socket.sendall(CALL * 1000)
+        await until(lambda: guest._server._pending)
+        assert (started, calls._held_bytes() >> 20) == ([1], 3)
         guest.end(Killed())
         worker.socket.close()
         assert await worker.exit == Killed()
+
+
+async def test_node_limits_the_open_calls_of_a_workers_subprocesses():
+    calls, replies = import_calls(lambda _: asyncio.Event().wait()), []
+    for _ in range(MAX_OPEN_CALLS + 1):
+        calls.start(REQUEST, replies.append)
+    assert (len(calls.open_calls), [each[:2] for each in replies]) == (MAX_OPEN_CALLS, ["f1"])
+    answers = list(calls.open_calls)
+    calls.close()
+    calls.start(REQUEST, replies.append)
+    await until(lambda: all(each.done for each in answers))
+    assert (calls.open_calls, len(replies)) == ({}, 1)
 
 
 async def test_worker_cannot_claim_more_memory_than_its_limit():
@@ -292,7 +321,7 @@ async def test_mutated_worker_messages_always_lead_to_a_valid_exit(seed):
     rng, errors = random.Random(seed), []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
     for _ in range(100):
-        calls = DirectCalls({"f": exported(len)}, ())
+        calls = import_calls(len).start
         async with running(b"".join(mutated_messages(rng)), calls=calls) as (guest, worker):
             worker.socket.shutdown(socket.SHUT_WR)
             for _ in range(rng.randrange(6)):

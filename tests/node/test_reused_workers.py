@@ -215,10 +215,8 @@ async def test_session_that_starts_in_a_used_worker_is_saved_and_resumed(imports
 @pytest.mark.slow
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("isolation", ["account", "process"])
-async def test_calls_from_a_worker_are_direct_and_keep_their_order(node, isolation, monkeypatch):
-    connections, calls = [], []
-    attach = node.guests.attach
-    monkeypatch.setattr(node.guests, "attach", lambda *given: connections.append(attach(*given)))
+async def test_calls_from_a_worker_keep_their_order(node, isolation):
+    calls = []
 
     def record(number, padding=""):
         calls.append(number)
@@ -226,10 +224,9 @@ async def test_calls_from_a_worker_are_direct_and_keep_their_order(node, isolati
 
     options = {"isolation": isolation, "capabilities": {"record": record}}
     assert (await node.run("await record(0, 'x' * 100_000)", **options)).value == "x" * 100_000 + "\ud7ffé"
-    assert not connections
     source = "import asyncio; len(await asyncio.gather(*(record(n) for n in range(1, 200))))"
     assert (await node.run(source, **options)).value == 199
-    assert (calls, len(connections)) == (list(range(200)), 1)  # only 64 direct calls can be open
+    assert calls == list(range(200))
 
 
 @pytest.mark.guarantee("host-memory")
@@ -243,16 +240,21 @@ async def test_replies_that_a_guest_leaves_unread_in_its_worker_pause_its_calls(
         return "x" * (1 << 20)
 
     begin = """
-import asyncio, os, time
-tasks = [asyncio.ensure_future(fetch()) for _ in range(4)]
-await asyncio.sleep(0)
+import asyncio, time
+tasks = [asyncio.ensure_future(fetch()) for _ in range(32)]
+for _ in range(2):  # the tasks make their calls, and the loop sends them
+    await asyncio.sleep(0)
 time.sleep(0.3)  # the worker receives meanwhile, but the guest takes no reply
 """
     options = {"isolation": "account", "capabilities": {"fetch": fetch}}
-    await node.run(begin + "os._exit(0)", **options)
-    assert len(calls) == 1
+    running = asyncio.ensure_future(node.run(begin + "time.sleep(600)", **options))
+    await until(lambda: calls and node.find(node.ps()[0].pid).connection._pipe.blocked)
+    await asyncio.sleep(0.3)
+    assert len(calls) <= 20  # the connection's `send_bytes`, and the sockets' buffers
+    running.cancel()
+    await asyncio.wait([running])
     finish = "tasks.pop(0).cancel()\n[len(each) >> 20 for each in await asyncio.gather(*tasks)]"
-    assert (await node.run(begin + finish, **options)).value == [1] * 3
+    assert (await node.run(begin + finish, **options)).value == [1] * 31
 
 
 @pytest.mark.guarantee("reused-workers")

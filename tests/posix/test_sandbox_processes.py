@@ -242,7 +242,7 @@ except PermissionError:
         async with node.interpreter(isolation=isolation, **options) as session:
             result = await session.run(f"{PRELUDE}start({child!r}).wait(); other = sleeper()")
             process = node.find(node.ps()[-1].pid)
-            assert (process.channel, process.direct_calls) == (None, None)
+            assert (process.channel, process.import_calls) == (None, None)
     assert result.stdout == "5000 False\ndenied\n", result.stderr
     assert usage.bytes >= 5000
 

@@ -46,7 +46,7 @@ async def test_subprocess_counts_for_the_account_and_ends_with_its_sandbox(node,
         with pytest.raises(LimitError, match="2 of 2 for the account ada"):
             await session.commands.start(["./spin"])
         child = node.find(node.ps()[1].pid)
-        assert (child.name, child.channel, child.direct_calls) == ("spin", None, None)
+        assert (child.name, child.channel, child.import_calls) == ("spin", None, None)
         await node.find(root.pid).kill()
         assert (await child.monitor()).kind == "killed"
 

@@ -381,12 +381,13 @@ async def test_subprocess_has_the_installed_package(node, fetched):
 async def test_subprocess_can_call_the_installer_but_no_other_capability(node, fetched, isolation):
     child = """import asyncio
 from wetware.guest import host, pip_command
-print(pip_command.run(["install", "tree"]), host.call_object(1, "record", "", "[[],{}]", 0, None))"""
+print(pip_command.run(["install", "tree"]), host.call_object("record", "", "[[],{}]"))"""
     calls = []
     spec = {"installable": ["tree"], "capabilities": {"record": lambda: calls.append(1)}}
     async with node.interpreter(isolation=isolation, **spec) as python:
         result = await python.commands.run(["python", "-c", child], timeout=300)
-        assert result.stdout == "(0, 'Successfully installed leaf-1.0 tree-1.0\\n') None\n", result.stderr
+        installed = "(0, 'Successfully installed leaf-1.0 tree-1.0\\n')"
+        assert result.stdout == f"{installed} f0no capability 'record' was granted\n", result.stderr
         assert ((await python.run("import tree; tree.N")).value, calls) == (7, [])
 
 

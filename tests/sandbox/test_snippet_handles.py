@@ -9,10 +9,11 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from raw_calls import raw_guests
 from waiting import until
 
 from wetware import AsyncSandbox, Channel, Process, Proxy, RemoteError, Sandbox, WetwareError, exported, leash
-from wetware.host import direct_calls
+from wetware.capnp.rpc.core.frames import ReplyFrame
 
 pytestmark = PYTHON_GUESTS
 
@@ -190,17 +191,16 @@ held.clear()
 
 
 @pytest.mark.guarantee("handles")
-async def test_replies_that_a_guest_never_takes_are_bounded(node):
+async def test_handles_in_replies_that_a_guest_never_takes_are_bounded():
     shop = Shop()
-    source = """
-import asyncio
-from wetware.guest import direct_calls
-for _ in range(300):
-    assert (await direct_calls.call(asyncio.get_running_loop(), "shop", "login", "[[],{}]"))[0] == "h"
-await shop.sessions()
-"""
-    assert (await node.run(source, capabilities={"shop": shop})).value == direct_calls.MAX_KEPT_REPLIES
-    await until(lambda: not shop.sessions())
+    async with raw_guests({"many": lambda: [shop.login() for _ in range(1000)]}) as (guest,):
+        for number in range(10):
+            guest.send(number, "many")
+        await until(lambda: all(map(guest.reply, range(10))))
+        assert sum(isinstance(guest.reply(number), ReplyFrame) for number in range(10)) == 8
+        await until(lambda: shop.sessions() == 8000)
+        guest.process.kill()
+        await until(lambda: not shop.sessions())
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""A snippet calls its granted functions without an RPC connection, with the same behaviour as over one."""
+"""A snippet calls its granted functions by name, without a login."""
 
 import asyncio
 from contextvars import ContextVar
@@ -6,20 +6,20 @@ from functools import partial
 
 import pytest
 from isolation_modes import ISOLATED_TOO, OTHER_MODE_NIGHTLY
+from raw_calls import raw_guests
+from waiting import until
 
-from wetware import Usage
-from wetware.capnp.client import hook_of
+from wetware import Limits, Usage, leash
+from wetware.base.values.message_pack import unpack
+from wetware.capnp.rpc.core.frames import MAX_ARGUMENT_BYTES, ReplyFrame
 from wetware.errors import BrokenError, LocalError
-from wetware.host import direct_calls
-from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_OPEN_CALLS, DirectCalls
 from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS
-from wetware.schema.host_object_capnp import HostObject, HostObject_Server
-from wetware.spawn.calls.host_objects import exported
+from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.wasm.scheduling.loop_thread import LoopThread
 
 pytestmark = OTHER_MODE_NIGHTLY
 
-CONNECTED = "from wetware.guest import session\nbool(session._connection)"
+LOGGED_IN = "from wetware.guest import session\nbool(session._host)"
 
 
 def echo(value):
@@ -44,7 +44,7 @@ class Gate:
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
 async def test_call_returns_its_result_and_is_counted(node, isolation):
-    usage, source = Usage(), f"assert await echo(['é', b'\\xff']) == ['é', b'\\xff']\n{CONNECTED}"
+    usage, source = Usage(), f"assert await echo(['é', b'\\xff']) == ['é', b'\\xff']\n{LOGGED_IN}"
     result = await node.run(source, capabilities={"echo": echo}, usage=usage, isolation=isolation)
     assert (result.value, usage.calls) == (False, 1), result.stderr
     assert usage.bytes > 0
@@ -58,22 +58,22 @@ async def test_two_host_function_calls_of_one_snippet_can_be_in_progress_at_the_
     assert result.value == ["opened", None], result.stderr
 
 
-async def test_calls_start_in_order_even_if_some_are_direct_and_others_use_the_rpc_connection(node):
+async def test_calls_start_in_order_whatever_their_sizes(node):
     seen = []
     source = (
         "import asyncio\n"
         "await asyncio.gather(*(note(n, 'x' * size) for n, size in enumerate([1, large, 1, 1])))\n"
         "await asyncio.gather(*(note(n, '') for n in range(4, count)))"
     )
-    values = {"large": MAX_CALL_BYTES, "count": 2 * MAX_OPEN_CALLS}
+    values = {"large": 256 << 10, "count": 128}
     result = await node.run(source, values=values, capabilities={"note": lambda n, _: seen.append(n)})
     assert result.ok, result.stderr
-    assert seen == list(range(2 * MAX_OPEN_CALLS))
+    assert seen == list(range(128))
 
 
 @pytest.mark.slow
 async def test_calls_beyond_the_limit_of_the_connection_wait_and_start_in_order(node):
-    seen, gate, count = [], Gate(), GUEST_CONNECTION_OPTIONS.limits.calls_in + 2 * MAX_OPEN_CALLS
+    seen, gate, count = [], Gate(), GUEST_CONNECTION_OPTIONS.limits.calls_in + 128
 
     async def note(number):
         seen.append(number)
@@ -170,65 +170,79 @@ async def test_pending_call_fails_in_a_forked_session_and_completes_in_the_origi
         assert (await python.run("await task")).value == "opened"
 
 
-class Guest:
-    """The thread of a guest that sends calls, and reads replies only when told to."""
-
-    def wake(self):
-        pass
-
-    def call_on_loop(self, callback):
-        callback()
+LARGE = "x" * (1 << 20)
 
 
-async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies(monkeypatch):
-    monkeypatch.setattr(direct_calls, "PAUSE_AT_UNREAD_BYTES", 150)
+async def test_host_pauses_calls_if_the_guest_does_not_read_the_replies():
     started = []
-    calls, guest = DirectCalls({"f": exported(lambda: started.append(1) or "x" * 100)}, ()), Guest()
-    accepted = [calls.send(guest, number, "f", "", b"[[],{}]") for number in range(MAX_OPEN_CALLS + 1)]
-    assert (accepted, len(started)) == ([True] * MAX_OPEN_CALLS + [False], 2)
-    assert calls.take_reply(guest, 0) == f'r"{"x" * 100}"'
-    assert len(started) == 3
-    calls.close()
+    async with raw_guests({"f": lambda: started.append(1) or LARGE}) as (guest,):
+        for number in range(64):
+            guest.send(number, "f")
+        await until(lambda: guest.process.connection._pipe.blocked)
+        assert len(started) <= GUEST_CONNECTION_OPTIONS.limits.send_bytes // len(LARGE)
+        await until(lambda: guest.reply(63))
+        assert all(unpack(guest.reply(number).result) == LARGE for number in range(64))
 
 
+@pytest.mark.slow
 async def test_reply_is_replaced_by_an_error_if_the_guest_has_too_many_unread_bytes(monkeypatch):
-    monkeypatch.setattr(direct_calls, "MAX_UNREAD_BYTES", 5)
-    gate, guest = Gate(), Guest()
-    calls = DirectCalls({"f": exported(gate)}, ())
-    for number in (1, 2):
-        calls.send(guest, number, "f", "", b"[[],{}]")
-    gate.opened.set()
-    while (second := calls.take_reply(guest, 2)) is None:  # noqa: ASYNC110 - a few iterations of the loop
-        await asyncio.sleep(0)
-    assert second.startswith("f1the caller is not reading")
-    assert calls.take_reply(guest, 1) == 'r"opened"'
+    async def fetch():
+        await gate()
+        return LARGE * 3
+
+    monkeypatch.setattr("wetware.host.buffer_charge.MAX_ROOM_WAIT_SECONDS", 0)
+    gate = Gate()
+    async with raw_guests({"f": fetch}, limits=Limits(memory=64 << 20)) as (guest,):
+        for number in range(40):
+            guest.send(number, "f")
+        await until(lambda: guest.answers.running == 40)
+        gate.opened.set()
+        await until(lambda: not guest.answers.running)
+        await until(lambda: all(map(guest.reply, range(40))))
+        refused = [each for each in map(guest.reply, range(40)) if not isinstance(each, ReplyFrame)]
+        assert {each.exception.reason[:25] for each in refused} == {"the caller is not reading"}
+        assert (unpack(guest.reply(0).result), guest.process.reason) == (LARGE * 3, None)
 
 
-async def test_ungranted_oversized_duplicate_and_late_calls_are_refused():
-    calls, guest = DirectCalls({"f": exported(echo)}, ()), Guest()
-    assert not calls.send(guest, 1, "g", "", b"")
-    assert not calls.send(guest, 1, "f", "", bytes(MAX_CALL_BYTES + 1))
-    assert calls.send(guest, 1, "f", "", b"not plain data")
-    assert not calls.send(guest, 1, "f", "", b"[[1],{}]")
-    assert calls.take_reply(guest, 1).startswith("xTypeError\0")
-    calls.close()
-    assert not calls.send(guest, 2, "f", "", b"[[1],{}]")
+async def test_ungranted_and_malformed_calls_fail():
+    async with raw_guests({"f": echo}) as (guest,):
+        guest.send(1, "g")
+        guest.send(2, "f", packed=b"not plain data")
+        guest.send(3, "f", 1)
+        await until(lambda: guest.reply(1) and guest.reply(2) and guest.reply(3))
+        assert "no capability of that name was granted" in guest.reply(1).exception.reason
+        assert (guest.reply(2).raised, unpack(guest.reply(3).result)) == ("TypeError", 1)
+
+
+@pytest.mark.parametrize(
+    ("number", "size"), [(1, 0), (2, MAX_ARGUMENT_BYTES)], ids=["duplicate", "oversized"]
+)
+async def test_invalid_call_ends_the_connection_and_later_calls_do_not_run(number, size):
+    gate, seen = Gate(), []
+    async with raw_guests({"wait": gate, "note": seen.append}) as (guest,):
+        guest.send(1, "wait")
+        await gate.started.wait()
+        guest.send(number, "note", bytes(size))
+        await gate.cancelled.wait()
+        guest.send(3, "note", 1)
+        assert (guest.process.connection.rpc_state, seen) == (None, [])
 
 
 def failing(kind):
     raise {"reported": KeyError("tea"), "hidden": OSError("secret"), "exit": SystemExit(3)}[kind]
 
 
-@ISOLATED_TOO
 @pytest.mark.parametrize("kind", ["reported", "hidden", "exit"])
-async def test_exported_object_fails_in_the_same_way_with_and_without_a_message(kind):
-    server, guest = exported(failing), Guest()
-    calls = DirectCalls({"server": server, "client": HostObject(hook_of(server))}, ())
-    for number, name in enumerate(["server", "client"]):
-        calls.send(guest, number, name, "", f'[["{kind}"],{{}}]'.encode())
-    without_message, with_message = calls.take_reply(guest, 0), calls.take_reply(guest, 1)
-    assert without_message == with_message
-    assert without_message[0] == ("f" if kind == "exit" else "x")
+async def test_exported_object_fails_in_the_same_way_whether_or_not_it_runs_at_once(kind):
+    def outcome(reply):
+        return (reply.raised, reply.message) if isinstance(reply, ReplyFrame) else reply.exception.reason
+
+    async with raw_guests({"server": failing, "leashed": leash(failing)}) as (guest,):
+        guest.send(0, "server", kind)
+        guest.send(1, "leashed", kind)
+        await until(lambda: guest.reply(0) and guest.reply(1))
+        assert outcome(guest.reply(0)) == outcome(guest.reply(1))
+        assert isinstance(guest.reply(0), ReplyFrame) == (kind != "exit")
 
 
 @pytest.fixture
