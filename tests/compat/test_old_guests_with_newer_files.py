@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from operator import add
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -66,7 +67,8 @@ async def test_session_of_an_earlier_version_resumes_with_its_open_files(version
     monkeypatch.setenv("WW_DATA", save_with(version, OPEN + "\n".join(WRITES).format(1), tmp_path))
     async with wetware.Node() as node:
         for name, isolation in ("used", "shared"), ("unused", "process"):
-            async with node.interpreter(keep=name, isolation=isolation) as python:
+            async with node.interpreter(keep=name, isolation=isolation, capabilities={"add": add}) as python:
+                assert (await python.run("await add(1, 2)")).value == 3
                 assert (await python.run("\n".join(WRITES).format(2))).stderr == ""
                 assert (await python.run(READ)).value == ["12", "12", "2", b"n", 3]
 
