@@ -4,10 +4,12 @@ Invariants:
 
 1. Only the format's own types are used. A value that needs more, such as `2**70`, a lone surrogate or a tuple
    as a key, is not packed, and travels as JSON (`plain_data.py`). Extension types are refused.
-2. So all keys are scalars of at most 64 bits, or text. Few of those can have the same hash.
+2. So all keys are scalars of at most 64 bits, or text. Few of those can have the same hash, except with a
+   guest's hashes of 32 bits. There, the keys of a long map are counted by their hash, as for JSON.
 3. The library allocates a list when it reads its header. So long lists are decoded only after a pass without
    allocations has found all their items.
-4. What `unpacking` builds is charged as it grows, and is at most what JSON within the same limit could build.
+4. `unpacking` charges each container once it is complete. Together they take at most what JSON within the
+   same limit could build. Scalars take at most 40 times their size, and are charged only by the caller.
 
 Tests: `tests/base/test_message_pack.py`.
 """
@@ -19,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NoReturn
 
 from wetware.base.steps import BRIEF_VALUES, finish
 from wetware.base.values.message_pack_library import OutOfData, Packer, Unpacker, unpackb
-from wetware.base.values.plain_data import LARGE_VALUE_ADVICE
+from wetware.base.values.plain_data import LARGE_VALUE_ADVICE, collision_counter
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,12 +33,15 @@ __all__ = ["pack_if_plain", "unpack", "unpacking"]
 _KEPT_BUFFER_BYTES: Final = 64 << 10
 _SHORT_LENGTH: Final = 64
 """The length up to which a list is allocated before its items were found. The library nests 1,024 of them."""
+_HAS_SHORT_HASHES = sys.hash_info.width < 64
+_MAX_UNCOUNTED_KEYS = 128 if _HAS_SHORT_HASHES else -1
+"""The length up to which the library builds a map by itself; -1 for any."""
 _FEW_CONTAINERS: Final = 256
 _STEP_BYTES: Final = 16 << 10
 _MAX_WHOLE_BYTES: Final = 4 * _STEP_BYTES
 """Up to this size, a value is built in one step, which takes milliseconds and leaves nothing to charge."""
 _SKIPPED_STEP_BYTES: Final = 16 * _STEP_BYTES
-_BUILT_BYTES_PER_JSON_BYTE: Final = 32
+_BUILT_BYTES_PER_JSON_BYTE: Final = 40
 """More than the containers of any JSON take. MessagePack's can take 75 times its size."""
 
 
@@ -70,7 +75,16 @@ def unpack(content: bytes | bytearray | memoryview) -> object:
         return _unpack(content, _SHORT_LENGTH)
     except ValueError:
         finish(_checking_lengths(content))
-    return _unpack(content, len(content))
+    return _unpack_checked(content)
+
+
+def _unpack_checked(content: bytes | bytearray | memoryview) -> object:
+    try:
+        return _unpack(content, len(content))
+    except ValueError:
+        if not _HAS_SHORT_HASHES:
+            raise
+    return finish(_building(content, sys.maxsize, None))  # it may have a long map
 
 
 def _unpack(content: bytes | bytearray | memoryview, longest: int) -> object:
@@ -79,6 +93,7 @@ def _unpack(content: bytes | bytearray | memoryview, longest: int) -> object:
             content,
             strict_map_key=False,
             max_array_len=longest,
+            max_map_len=_MAX_UNCOUNTED_KEYS,
             max_ext_len=0,  # which refuses timestamps: they do not reach the hook
             ext_hook=_refuse_extension,
         )
@@ -108,8 +123,15 @@ def unpacking(
         yield from (BRIEF_VALUES, BRIEF_VALUES)  # so that nothing is allocated before `in_steps` has its turn
     yield from _checking_lengths(content)
     if len(content) <= _MAX_WHOLE_BYTES:
-        return _unpack(content, len(content))
-    tally = _Tally(len(content), _BUILT_BYTES_PER_JSON_BYTE * max_json_bytes)
+        return _unpack_checked(content)
+    return (yield from _building(content, _BUILT_BYTES_PER_JSON_BYTE * max_json_bytes, charge))
+
+
+def _building(
+    content: bytes | bytearray | memoryview, max_size: int, charge: Callable[[int], None] | None
+) -> Steps[object]:
+    """Decode content that has passed `_checking_lengths`."""
+    tally = _Tally(len(content), max_size)
     decoder = Unpacker(
         read_size=min(len(content), _STEP_BYTES),
         max_buffer_size=len(content),
@@ -117,7 +139,8 @@ def unpacking(
         max_ext_len=0,
         ext_hook=_refuse_extension,
         list_hook=tally.add,
-        object_hook=tally.add,
+        object_hook=None if _HAS_SHORT_HASHES else tally.add,
+        object_pairs_hook=tally.add_pairs if _HAS_SHORT_HASHES else None,
     )
     rest, charged = memoryview(content), 0
     try:
@@ -156,6 +179,15 @@ class _Tally:
         if self._left < 0 or self.size > self._max_size:
             raise ValueError(f"it takes more than {self._max_size} bytes of memory: {LARGE_VALUE_ADVICE}")
         return container
+
+    def add_pairs(self, pairs: list[tuple[object, object]]) -> object:
+        """Like `add`, for the items of a map. Raises `ValueError` if too many keys have the same hash."""
+        if len(pairs) > _MAX_UNCOUNTED_KEYS:
+            count_collisions = collision_counter(len(pairs))
+            for key, _ in pairs:
+                if type(key) is not str:
+                    count_collisions(key)
+        return self.add(dict(pairs))
 
 
 def _checking_lengths(content: bytes | bytearray | memoryview) -> Steps[None]:
