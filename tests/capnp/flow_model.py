@@ -5,7 +5,8 @@
 The vats are the product's own, on pipes with small limits. The model moves their bytes, and is their clock.
 The seed chooses the calls, their sizes, callbacks and streams, the pauses of readers, the cancellations, and
 whether a connection is cut, a receiver never reads, or one is slow: it ends a call only every so many
-seconds. For every seed:
+seconds. It also chooses which calls are frames, and which connections and receivers take those. For every
+seed:
 
 - each call ends, unless its receiver never reads, and it fails only by a cancellation or a cut, or after a
   minute in which none of its receiver's calls has ended; never if that receiver is patient;
@@ -20,7 +21,10 @@ from collections import defaultdict, deque
 
 from core_vats import INTERFACE, cap_of, content, text_of
 
+from wetware.base.values import plain_data
+from wetware.base.values.message_pack import pack_if_plain, unpack
 from wetware.capnp.client import Client, hook_of
+from wetware.capnp.rpc.core.frames import OBJECT_INTERFACE, CallFrame, ReplyFrame
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.room import STALL_SECONDS
 from wetware.capnp.rpc.exceptions import CallCancelledError, DisconnectedError, OverloadedError
@@ -29,6 +33,8 @@ from wetware.capnp.rpc.patient import PATIENT_METHODS
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
 from wetware.capnp.server_base import ServerBase
+from wetware.schema.host_object_capnp import HostObject_CallParams
+from wetware.spawn.calls import json_calls  # noqa: F401 - it converts frames
 
 PUT, POLL, CALL_BACK, STREAM, FIND, WORK = range(6)
 LARGEST = 40_000
@@ -50,6 +56,14 @@ def settled(answer):
     future = asyncio.get_running_loop().create_future()
     answer.listen(lambda _: None if future.done() else future.set_result(answer))
     return future
+
+
+def frame_for(method, text, caps):
+    """Return a call as a frame. Its padding is bytes, so that it is larger as JSON."""
+    head = text.rstrip("x")
+    frame = CallFrame(str(method), pack_if_plain([[head, bytes(len(text) - len(head))], {}]), 0, False)
+    frame.caps = caps
+    return frame
 
 
 class Receiver(ServerBase):
@@ -96,10 +110,26 @@ class Receiver(ServerBase):
             await self.working[-1].wait()
         return reply
 
-    METHODS = {  # noqa: RUF012 - never changed
+    async def call(self, params, call):
+        """Handle the result of `frame_for`, which may have become a message."""
+        if is_frame := isinstance(params, CallFrame):
+            method, sent = params.method, unpack(params.arguments)
+        else:
+            fields = params.root(HostObject_CallParams)
+            method, sent = fields.method, plain_data.decode(bytes(fields.arguments))
+        _, handler = self.METHODS[INTERFACE, int(method)]
+        reply = await handler(self, content(*params.caps, text=sent[0][0]), call)
+        return ReplyFrame(text_of(reply).encode()) if is_frame else reply
+
+    def answer_frame(self, frame):
+        if frame.method != str(PUT):
+            return None
+        return text_of(self.record(content(text=unpack(frame.arguments)[0][0]))).encode()
+
+    METHODS = {
         (INTERFACE, number): (method.__name__, method)
         for number, method in enumerate((put, poll, call_back, stream, find, work))
-    }
+    } | {(OBJECT_INTERFACE, 0): ("call", call)}
 
 
 class PatientReceiver(Receiver):
@@ -138,6 +168,9 @@ class Model:
         self.random = random.Random(seed)
         self.ends = []
         self.receivers = [self.random.choice((Receiver, Receiver, PatientReceiver))() for _ in range(3)]
+        self.share_of_frames = self.random.choice((0, 0.5, 0.5, 1))
+        for receiver in self.receivers:
+            receiver.TAKES_FRAMES = self.random.random() < 0.7
         self.refused = set()
         self.calls = []
         self.polls = 0
@@ -161,7 +194,18 @@ class Model:
         near, far = End(None), End(offer)
         near.other, far.other = far, near
         self.ends += near, far
+        if self.random.random() < 0.9:
+            near.pipe.peer.ask_for_frames()
         return near
+
+    def send(self, caller, index, method, text, caps=()):
+        target = self.targets[caller][index]
+        if self.random.random() < self.share_of_frames and target.resolved().takes_frames():
+            answer = target.send(OBJECT_INTERFACE, 0, frame_for(method, text, [*caps]))
+        else:
+            answer = target.send(INTERFACE, method, content(*caps, text=text))
+        answer.listen(lambda _: None)
+        self.calls.append((caller, index, answer))
 
     def burst(self):
         chance = self.random
@@ -172,9 +216,7 @@ class Model:
             self.polls += method == POLL
             text = f"{caller} {len(self.calls)} {chance.choice(sizes)} {'x' * chance.choice(sizes)}"
             caps = [hook_of(self.callback)] if method in (CALL_BACK, STREAM) else []
-            answer = self.targets[caller][index].send(INTERFACE, method, content(*caps, text=text))
-            answer.listen(lambda _: None)
-            self.calls.append((caller, index, answer))
+            self.send(caller, index, method, text, caps)
 
     async def serve_slowly(self):
         """Fill the connections with calls that one receiver ends one by one, with a pause before each."""
@@ -183,10 +225,7 @@ class Model:
         receiver, padding = self.receivers[index], "x" * chance.choice((0, 12_000, LARGEST))
         for _ in range(chance.choice((30, 70))):
             caller = chance.choice("ab")
-            text = f"{caller} {len(self.calls)} 0 {padding}"
-            answer = self.targets[caller][index].send(INTERFACE, WORK, content(text=text))
-            answer.listen(lambda _: None)
-            self.calls.append((caller, index, answer))
+            self.send(caller, index, WORK, f"{caller} {len(self.calls)} 0 {padding}")
         await self.drain()
         for _ in range(3):
             pause = chance.choice((7, 31, STALL_SECONDS - 1, STALL_SECONDS + 5))
@@ -243,6 +282,7 @@ class Model:
             assert len(end.core.flow.sent) <= LIMITS.calls_out
             assert end.core.flow.room.used_bytes <= LIMITS.call_bytes_out * 17 // 16  # with the reserve
             assert end.core.answers.bytes_in <= LIMITS.call_bytes_in
+            assert end.core.answers.bytes_added <= 2 * LIMITS.call_bytes_in
             assert end.pipe.waiting <= LIMITS.reply_bytes + LIMITS.send_bytes
             assert end.pipe.peer.held <= LIMITS.send_bytes + 60_000 + LARGEST
 
@@ -257,6 +297,8 @@ class Model:
 
     async def run(self, steps, *, is_slow=False):
         chance = self.random
+        if chance.random() < 0.5:  # otherwise the first calls go to promises, which take no frames
+            await self.drain()
         if chance.random() < 0.4:
             await self.drain()
             self.deaf = chance.choice(self.receiver_ends)
@@ -284,6 +326,7 @@ class Model:
         for end in self.ends:
             flow = end.core.flow
             assert not any((flow.waiting, flow.sent, flow._queues, end.core.questions.entries))
+            assert self.is_cut or not end.core.answers.bytes_added
             end.connection.kill()
 
     def check(self, deaf):

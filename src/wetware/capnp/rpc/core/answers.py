@@ -18,6 +18,8 @@ Invariants:
    their connection.
 9. Results wait in the transport until the caller reads them, up to `reply_bytes`. A write may end the
    connection, so the tables are updated first.
+10. The caller's flow control knows only the size of a frame. So what its JSON adds counts apart, in
+    `bytes_added`, up to twice `call_bytes_in`.
 """
 
 from __future__ import annotations
@@ -242,6 +244,7 @@ class Answers:
     Attributes:
         running: the number of calls in progress, including cancelled ones whose handlers still run.
         bytes_in: the total size of the parameters of those calls.
+        bytes_added: by how much those parameters have grown, as frames that became messages.
         bytes_kept: the total size of the results that wait for a `Finish`.
         finished: removed entries whose result capabilities are still to be released.
         sender: the peer as the source of its calls, if the connection limits what is read from them.
@@ -251,6 +254,7 @@ class Answers:
 
     __slots__ = (
         "_connection",
+        "bytes_added",
         "bytes_in",
         "bytes_kept",
         "entries",
@@ -268,6 +272,7 @@ class Answers:
         max_elements = connection.limits.copied_pointers
         self.sender: Sender | None = Sender(max_elements) if max_elements else None
         self.bytes_in = 0
+        self.bytes_added = 0
         self.bytes_kept = 0
         self.finished: list[AnswerEntry] = []
         self.surviving: dict[AnswerEntry, Answer] = {}
@@ -352,12 +357,27 @@ class Answers:
                 error = encode_error_for_peer(failure)
                 connection.wire.exception(number, *error, release_params=False, no_finish=True)
             return
-        content: Content = call
-        if call.converted is not None or not cap.resolved().takes_frames():
-            call.caps = [None] * len(descriptors)
-            content = call.reader()
-            size = size_of(content)
-        self.on_call(number, (call.target, None), OBJECT_INTERFACE, 0, content, descriptors, 0, CALLER, size)
+        if cap.resolved().takes_frames():
+            call.converted = None  # a promise may have resolved meanwhile, and a message has no `outcome`
+            self.on_call(number, (call.target, None), OBJECT_INTERFACE, 0, call, descriptors, 0, CALLER, size)
+        else:
+            self._call_as_message(call, descriptors)
+
+    def _call_as_message(self, call: CallFrame, descriptors: Sequence[Descriptor]) -> None:
+        call.caps = [None] * len(descriptors)
+        content = call.reader()
+        size = size_of(content)
+        spare = 2 * self._connection.limits.call_bytes_in - self.bytes_added
+        added = max(0, min(size - call.size, spare))
+        number, target = call.number, (call.target, None)
+        self.on_call(number, target, OBJECT_INTERFACE, 0, content, descriptors, 0, CALLER, size - added)
+
+        def release(_answer: hooks.Answer) -> None:
+            self.bytes_added -= added
+
+        if (entry := self.entries.get(number)) is not None and entry.answer is not None:
+            self.bytes_added += added
+            entry.answer.listen(release)
 
     def _accepts(self, number: int, size: int) -> bool:
         return number not in self.entries and self._refuse_call(size, 0) is None

@@ -98,6 +98,7 @@ class Encoder:
         "_answers_bytes",
         "_bytes_taken",
         "_limit",
+        "_max_words",
         "_payload_end",
         "_small_message_bytes",
         "backlog",
@@ -112,6 +113,7 @@ class Encoder:
 
     def __init__(self, limit: int, wake: Callable[[], None], spill: Callable[[], None]) -> None:
         self._limit = limit
+        self._max_words = limit >> 3
         self._small_message_bytes = min(limit, SMALL_MESSAGE_BYTES)
         self.pieces: list[Chunk] = []
         self.size = 0
@@ -255,6 +257,8 @@ class Encoder:
             method = content.method.encode("utf-8", "replace")
             arguments = content.arguments
             words, pointer, tail = _frame_end(len(method) + len(arguments), descriptors)
+            if words > self._max_words:  # the peer would end the connection
+                raise self._too_large(words << 3)
             head = CALL_FORMAT.pack(
                 words,
                 CALL_KIND,
@@ -375,8 +379,6 @@ class Encoder:
         self, answer: int, result: Chunk, failure: Sequence[bytes], descriptors: Sequence[Descriptor]
     ) -> None:
         size = len(result)
-        if size > self._limit:
-            raise self._too_large(size)
         if failure is _NO_FAILURE:
             words, pointer, tail = _frame_end(size, descriptors)
             head = REPLY_FORMAT.pack(words, REPLY_KIND, False, answer, 0, 0, 0, size, pointer)
@@ -386,6 +388,8 @@ class Encoder:
             head = (
                 REPLY_FORMAT.pack(words, REPLY_KIND, True, answer, *map(len, failure), size, pointer) + texts
             )
+        if words > self._max_words:
+            raise self._too_large(words << 3)
         if self.probe is not None:
             self._add_to_backlog(len(head) + size + len(tail))
         self._send(head, result, tail)

@@ -196,6 +196,8 @@ def read_message_or_frame(segments: list[Segment], _caps: None, limits: Limits) 
                 frame.set_failure(*(str(segment[texts[at] : texts[at + 1]], "utf-8") for at in range(3)))
         elif kind == NAME_KIND:
             _, number, size = _unpack_name(segment)
+            if _NAME_HEAD_BYTES + size > len(segment) or len(segments) > 1:
+                _refuse("does not have its declared size")
             return NameFrame(number, str(segment[_NAME_HEAD_BYTES : _NAME_HEAD_BYTES + size], "utf-8"))
         else:
             return RpcMessage(segments, None, limits)

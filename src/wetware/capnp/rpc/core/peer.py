@@ -154,7 +154,11 @@ class Peer:
         """
         if self.connection.error is not None:
             return False
-        return self._handle_or_queue(self._framer.filled(count), limit)
+        try:
+            messages = self._framer.filled(count)
+        except DecodeError as error:  # of a frame
+            return self._stop_at(error)
+        return self._handle_or_queue(messages, limit)
 
     def _handle_or_queue(self, messages: list[Incoming], limit: int) -> bool:
         """Handle messages, or queue them if earlier messages are waiting. Return whether any are queued."""
@@ -173,10 +177,13 @@ class Peer:
         try:
             messages = self._framer.feed(data) if self._framing_error is None else []
         except (DecodeError, MessageLimitError) as error:
-            self._framing_error = error.with_traceback(None)
-            self._framer.discard()
-            return self.process_queued(1 << 30)  # handle the complete messages that came before the error
+            return self._stop_at(error)
         return self._handle_or_queue(messages, limit)
+
+    def _stop_at(self, error: DecodeError | MessageLimitError) -> bool:
+        self._framing_error = error.with_traceback(None)
+        self._framer.discard()
+        return self.process_queued(1 << 30)  # handle the complete messages that came before the error
 
     def _abort_malformed(self, error: DecodeError | MessageLimitError) -> None:
         """Abort the connection because of a malformed or oversized message."""
