@@ -250,6 +250,7 @@ class GuestConnection:
             + peer.queued_messages * _QUEUED_MESSAGE_BYTES
             # The buffer of a partial message doubles as it fills, and most handlers copy their arguments.
             + 2 * (peer.partial_message_bytes + answers.bytes_in)
+            + answers.bytes_added
             + answers.bytes_kept
             + answers.running * _RUNNING_CALL_BYTES
             + (entries + len(connection.embargoes.entries)) * _TABLE_ENTRY_BYTES
