@@ -1,4 +1,4 @@
-"""Fuzzes the parsers of programs, native modules, saved sessions and raw parts (`parser_targets.py`).
+"""Fuzzes the parsers of programs, native modules, saved sessions and calls (`parser_targets.py`).
 
     python tests/fuzz/fuzz_parsers.py --seconds 600 --first-seed 0
     python tests/fuzz/fuzz_parsers.py --inputs 1 --first-seed 1234    # reproduce a failure

@@ -17,19 +17,14 @@ from unittest import mock
 
 import parser_seeds as seeds
 import wasmtime
+from frame_targets import frames, message_pack
 from mutations import EDGE_NUMBERS, mutate_bytes, mutate_json, mutate_sections, mutate_text, split_sections
 from wasmtime.component import Component
 
 from wetware.base.steps import finish
 from wetware.base.system.linux import memfd_create
 from wetware.base.values import plain_data
-from wetware.base.values.raw_parts import (
-    MIN_PART_BYTES,
-    restoring_call,
-    restoring_result,
-    split_call,
-    split_result,
-)
+from wetware.base.values.raw_parts import MIN_PART_BYTES, restoring_call, restoring_result, split_call
 from wetware.errors import LocalError
 from wetware.wasm.binary.component import read_component
 from wetware.wasm.binary.module import ModuleKind, kind_of, read_module
@@ -257,6 +252,12 @@ def _with_parts_as_none(value, found):
     return [_with_parts_as_none(item, found) for item in value] if isinstance(value, list) else value
 
 
+def _split_result(value):
+    """Take the parts out of a result, as 0.5.0 does."""
+    ((plain,), named), parts = split_call([[value], {}])
+    return [plain, [[path[2:], *rest] for path, *rest in named[None][1]]], parts
+
+
 def raw_parts(random_):
     leaves = [None, 7, "short", random_.randbytes(MIN_PART_BYTES), "é\ud800" * MIN_PART_BYTES]
 
@@ -267,7 +268,7 @@ def raw_parts(random_):
 
     is_call = random_.random() < 0.7
     value = [[leaves[3], tree(2)], {"key": tree(2), **random_.choice([{}, {None: ["list", None]}])}]
-    plain, parts = split_call(value) if is_call else split_result(value)
+    plain, parts = split_call(value) if is_call else _split_result(value)
     encoded = json.loads(plain_data.encode(plain))
     changes = random_.choice((0, 1, 1, 2, 4))
     for _ in range(changes):
@@ -294,4 +295,7 @@ def raw_parts(random_):
     assert outline == (visible if is_call else visible[0]), "a part has replaced other data"
 
 
-TARGETS = (core_module, component, native_module, sent_interpreter, memory_image, bundle, session, raw_parts)
+TARGETS = (
+    *(core_module, component, native_module, sent_interpreter, memory_image, bundle, session),
+    *(raw_parts, message_pack, frames),
+)
