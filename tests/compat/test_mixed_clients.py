@@ -66,6 +66,12 @@ def test_actors_durable_actors_and_functions_keep_their_values_between_releases(
     }
 
 
+@pytest.mark.nightly
+def test_large_bytes_travel_both_ways_between_releases(sides):
+    _, client = sides
+    assert run_program(client, "large_bytes.py") == "done\n"
+
+
 def test_values_are_those_that_the_release_of_the_client_gives_by_default(sides, request):
     _, client = sides
     number = "Decimal('9.80')"

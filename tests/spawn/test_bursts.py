@@ -166,10 +166,11 @@ async def test_actor_returns_more_in_one_burst_than_its_memory_holds(node, metho
         assert await Peer().pull(actor, 20, method) == {LARGE}
 
 
-async def test_replies_of_a_host_wait_until_the_actor_has_room(node, monkeypatch):
+@pytest.mark.parametrize("method", ["get", "get_later"])
+async def test_replies_of_a_host_wait_until_the_actor_has_room(node, monkeypatch, method):
     monkeypatch.setattr(buffer_charge, "MAX_ROOM_WAIT_SECONDS", 600)
     async with await node.actor(Peer, **SMALL_MEMORY) as actor:
-        assert await actor.pull(exported(Peer()), 30, "get_later") == {LARGE}
+        assert await actor.pull(exported(Peer()), 30, method) == {LARGE}
 
 
 @pytest.mark.parametrize("isolation", BOTH_WAYS)

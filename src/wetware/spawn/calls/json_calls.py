@@ -4,6 +4,8 @@ Those are components, saved interpreters, older nodes and clients, stored work, 
 that read `HostObject.call` by its schema.
 
 Invariant: the JSON has the same bytes as if the caller had encoded it. Idempotency keys derive from them.
+The exception is an array that the frame has as bytes (`with_raw_arrays`). It stays raw, which format 13 and
+earlier refuse.
 
 Tests: `tests/spawn/test_call_frames.py`.
 """
