@@ -628,7 +628,7 @@ def test_large_frame_becomes_json_in_charged_steps_while_later_calls_wait():
         assert pair.far.held >= len(large)
         charges.append(sender.decoded_bytes)
     assert len(charges) > 10
-    assert max(charges) > 1 << 20
+    assert min(charges[-3:]) > 1 << 20, "it is charged until its JSON is complete"
     assert sender.decoded_bytes == pair.far.held == 0
     assert pair.arrived == [MANY_VALUES, "next"]
     params = pair.inbox[0].params

@@ -6,7 +6,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from waiting import until
 
-from wetware import Node, Proxy, exported, process_of
+from wetware import Dir, Node, Proxy, exported, process_of
 from wetware.process.reasons import Killed
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.parametrize("isolation", ["shared", "process"])]
@@ -173,6 +173,37 @@ async def test_call_that_is_not_awaited_is_sent_before_its_snippet_ends(node, is
         await python.run(source)
         await until(lambda: seen == [1, 1])
         assert (await python.run("await task, await note(2)")).value == (None, None)
+
+
+async def test_task_sends_its_call_before_another_task_blocks(node, isolation, tmp_path):
+    source = """
+import asyncio, os, time
+task = asyncio.create_task(touch())
+await asyncio.sleep(0)
+while not os.path.exists("/data/done"):
+    time.sleep(0.01)
+"""
+    options = {"capabilities": {"touch": lambda: (tmp_path / "done").touch()}, "isolation": isolation}
+    result = await node.run(source, dirs=[Dir(tmp_path, "/data")], limits={"deadline": 60}, **options)
+    assert result.ok, result.stderr
+
+
+async def test_blocking_call_in_a_callback_keeps_the_order_of_calls(node, isolation):
+    source = """
+from wetware import exported
+from wetware.guest.blocking_calls import call_and_block
+begun = []
+def callback(number):
+    begun.append(number)
+    return call_and_block("echo", number)
+await burst(exported(callback)), begun
+"""
+
+    async def burst(callback: Proxy):
+        return await asyncio.gather(*map(callback, range(5)))
+
+    result = await node.run(source, capabilities={"burst": burst, "echo": Host().echo}, isolation=isolation)
+    assert result.value == ([*range(5)], [*range(5)]), result.stderr
 
 
 async def test_session_is_saved_and_forked_after_a_call(node, isolation):

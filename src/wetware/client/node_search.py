@@ -37,6 +37,7 @@ from wetware.cluster.net.happy_eyeballs import race
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster.net.tls import Tls
 from wetware.errors import BrokenError, WetwareError
+from wetware.spawn.calls import json_calls as _json_calls  # noqa: F401 - a reader of frames needs it
 from wetware.spawn.node_support import check_node_version
 
 if TYPE_CHECKING:

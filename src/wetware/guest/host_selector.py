@@ -120,11 +120,20 @@ class HostSelector(selectors.BaseSelector):
         if self.requests is not None:
             return self._poll_with_requests(self.requests, timeout)
         link = self.link
-        ready = host.wait(self.interest, timeout) if link is None else self.exchange(link, ~0, timeout)
+        ready = host.wait(self.interest, timeout) if link is None else self._exchange(link, ~0, timeout)
         ready &= ~host.SOCKETS_READY
         return self._events(ready) if ready else []
 
-    def exchange(self, link: GuestLink, mask: int, timeout: float | None) -> int:
+    def poll_connection(self, link: GuestLink, seconds: float) -> None:
+        """Like `wait`, for the RPC connection alone. The handler of one of its messages may call this."""
+        entered, self._context = self._context, self._context.copy()
+        try:
+            self._context.run(link.handle_queued_messages)
+            self._exchange(link, host.READABLE | host.WRITABLE, 0 if link.peer.held else seconds)
+        finally:
+            self._context = entered
+
+    def _exchange(self, link: GuestLink, mask: int, timeout: float | None) -> int:
         """Write, wait for the events of `interest` in `mask`, and read. Return those not for `link`."""
         out = link.take_outgoing()
         if self.link is None:  # a large write has found it closed, and has woken its waiters

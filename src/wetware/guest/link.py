@@ -129,9 +129,15 @@ class GuestLink(Link):
 
     # --- called by the event loop
     def handle_queued_messages(self) -> None:
-        """Handle the next messages that are waiting for an iteration of the loop."""
+        """Handle the next messages that have arrived already."""
+        self.peer.queue_rest_of_batch()
         if self.peer.held:
             self._process_queued_messages()
+
+    def send_lone_call(self) -> None:
+        """Send the only open call now, so that the host works on it while other tasks compute."""
+        if len(self.peer.connection.questions.entries) == 1:
+            super().flush()
 
     def take_outgoing(self) -> bytes:
         """Return the bytes to write with the next poll."""

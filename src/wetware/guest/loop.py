@@ -180,8 +180,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         if (link := self._host.link) is not None:
             step, self._step = self._step, None  # as in `wait_without_yielding`
             try:
-                link.handle_queued_messages()
-                self._host.exchange(link, host.READABLE | host.WRITABLE, 0 if link.peer.held else seconds)
+                self._host.poll_connection(link, seconds)
             finally:
                 self._step = step
 
@@ -199,6 +198,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
                     return
                 if events := selector.wait(timeout):
                     self._process_events(events)  # type: ignore[attr-defined]  # private to asyncio
+            if not answer.done and selector.link is not None:
+                selector.link.send_lone_call()
         finally:
             self._step = step
 

@@ -198,6 +198,8 @@ class GuestConnection:
             usage.bytes += len(content)
         pipe = self._pipe
         if pipe is None:
+            from wetware.spawn.calls import json_calls  # noqa: F401 - a reader of frames needs it
+
             self._on_traffic = self.process.buffers.add_source(self._held_bytes)
             self._connection, pipe = self._vat.pipe(
                 self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)

@@ -11,7 +11,6 @@ from wetware.cluster.net.tls import channel_of
 from wetware.errors import BrokenError
 from wetware.schema.cluster_capnp import Signer_Server
 from wetware.schema.core_capnp import Terminal
-from wetware.spawn.calls import json_calls as _json_calls  # noqa: F401 - a reader of frames needs it
 
 if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection

@@ -12,7 +12,7 @@ Tests: `tests/spawn/test_call_frames.py`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 from wetware.base.values import plain_data
 from wetware.base.values.message_pack import unpacking
@@ -24,6 +24,7 @@ from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.wire.segments import DEFAULT_LIMITS
 from wetware.errors import InternalError, LocalError
 from wetware.schema.host_object_capnp import HostObject
+from wetware.spawn.calls.decoded_arguments import measuring
 
 if TYPE_CHECKING:
     from wetware.base.steps import Steps
@@ -33,22 +34,35 @@ if TYPE_CHECKING:
 
 __all__ = ["converting_to_json"]
 
+_MAX_UNCHARGED_BYTES: Final = 64 << 10
+"""A connection converts one frame at a time, and the value of one this size takes at most a few megabytes."""
+
 
 def converting_to_json(packed: Segment, sender: Sender | None) -> Steps[tuple[bytes, bytes]]:
     """Return a call's `arguments` and `parts`. Malformed arguments become empty, which any callee refuses."""
-    charge = None if sender is None else sender.charge
+    charge, held = None if sender is None else sender.charge, 0
     try:
         sent = yield from unpacking(packed, MAX_ARGUMENT_BYTES, charge)
         if len(packed) <= SMALL_BYTES:
             return plain_data.encode(sent), b""
-        arguments = yield from encoding(sent, large_numbers=False)
-        match sent:
-            case [list(), dict()] if len(arguments) > MAX_ARGUMENT_BYTES:  # raw, its bytes may fit
-                plain, parts = split_call(sent)
-                if parts:
-                    return (yield from encoding(plain, large_numbers=False)), parts
+        if charge is not None and len(packed) > _MAX_UNCHARGED_BYTES:
+            held = yield from measuring(sent)
+            charge(held)
+        return (yield from _encoding_call(sent))
     except ValueError, LocalError:
         return b"", b""
+    finally:
+        if charge is not None and held:
+            charge(-held)
+
+
+def _encoding_call(sent: object) -> Steps[tuple[bytes, bytes]]:
+    arguments = yield from encoding(sent, large_numbers=False)
+    match sent:
+        case [list(), dict()] if len(arguments) > MAX_ARGUMENT_BYTES:  # raw, its bytes may fit
+            plain, parts = split_call(sent)
+            if parts:
+                return (yield from encoding(plain, large_numbers=False)), parts
     return arguments, b""
 
 

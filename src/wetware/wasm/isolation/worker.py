@@ -252,9 +252,8 @@ class SingleFiberScheduler:
         """See `WaitingExchange`. It does what `run` does for a waiting fiber, without suspending it."""
         link, slices = self._link, self.slices
         carrier = next((each for each in self._relays if each.relays(channel)), None)
-        has_other_work = (
-            self._sandbox or link.sandbox_socket or (fiber.threads is not None and fiber.threads.count)
-        )
+        has_threads = fiber.threads is not None and fiber.threads.count
+        has_other_work = self._woken or self._sandbox or link.sandbox_socket or has_threads
         if carrier is None or has_other_work or not (self._exchanges_left and carrier.is_idle_for(fiber)):
             return None
         self._exchanges_left -= 1

@@ -26,6 +26,7 @@ from struct import Struct
 from struct import error as StructError  # noqa: N812 - it is a class
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from wetware.base.native import mypyc_attr
 from wetware.base.steps import finish
 from wetware.capnp.client import Client
 from wetware.capnp.errors import DecodeError
@@ -75,6 +76,7 @@ ADAPTER: Final[list[Callable[[CallFrame, int], Steps[RpcMessage]]]] = []
 """Converts a call with so many handles to its message. It needs the schema (`spawn/calls/json_calls.py`)."""
 
 
+@mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class Frame:
     """The base of frames. They are `Content`, and once received also take the place of an `RpcMessage`.
 
@@ -105,6 +107,7 @@ class Frame:
         return None  # its capabilities are in a list, to which no path leads
 
 
+@mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class CallFrame(Frame):
     """A call. Its attributes have the names of `HostObject.call`'s parameters.
 
@@ -142,6 +145,7 @@ class CallFrame(Frame):
         return message
 
 
+@mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class ReplyFrame(Frame):
     """A reply. Its attributes have the names of `HostObject.call`'s results.
 
@@ -150,7 +154,9 @@ class ReplyFrame(Frame):
     """
 
     parts: Final = b""
-    raised = message = traceback = ""
+    raised = ""
+    message = ""
+    traceback = ""
     origin: object = None
 
     def __init__(self, result: Segment) -> None:
@@ -164,6 +170,7 @@ class ReplyFrame(Frame):
         self.size += len(raised) + len(message) + len(traceback)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class NameFrame(Frame):
     """A received request to give a granted capability the export id `number`."""
 

@@ -25,7 +25,7 @@ from wetware.capnp.errors import DecodeError, MessageLimitError
 from wetware.capnp.rpc.core.connection import Connection
 from wetware.capnp.rpc.core.decode import Decoder
 from wetware.capnp.rpc.core.encode import Encoder
-from wetware.capnp.rpc.core.frames import CallFrame, Frame, read_message_or_frame
+from wetware.capnp.rpc.core.frames import ADAPTER, CallFrame, Frame, read_message_or_frame
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.exceptions import DisconnectedError, ProtocolError
@@ -34,7 +34,7 @@ from wetware.capnp.wire.message import Limits as MessageLimits
 from wetware.errors import RemoteError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
+    from collections.abc import Callable, Generator, Iterator
 
     from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Cap
@@ -80,6 +80,7 @@ class Peer:
     """
 
     __slots__ = (
+        "_batch",
         "_decoder",
         "_framer",
         "_framing_error",
@@ -121,6 +122,7 @@ class Peer:
             RpcMessage,
         )
         self._waiting: deque[Incoming] = deque()
+        self._batch: Iterator[Incoming] = iter(())
         self._framing_error: DecodeError | MessageLimitError | None = None
         self.messages_in = 0
         self.held = 0
@@ -130,8 +132,8 @@ class Peer:
         self.on_message: Callable[[Incoming], None] | None = None
 
     def ask_for_frames(self) -> None:
-        """Tell the peer, once, that this side reads frames."""
-        if self._framer.make is not read_message_or_frame:
+        """Tell the peer, once, that this side reads frames. It does only if it can convert them."""
+        if ADAPTER and self._framer.make is not read_message_or_frame:
             self.read_frames()
             self.encoder.ask_for_frames()
 
@@ -216,7 +218,7 @@ class Peer:
         self.messages_in += len(messages)
         watch = self.on_message
         backlog = self.encoder.backlog
-        rest = iter(messages)
+        self._batch = rest = iter(messages)
         clock = self.turn_clock if len(messages) > 1 else None
         turn_ends = 0.0 if clock is None else clock() + 1
         try:
@@ -284,6 +286,10 @@ class Peer:
         caps = self._decoder.find_forwarded_content(source)
         return None if caps < 0 else message.preparing_copy(source, caps)
 
+    def queue_rest_of_batch(self) -> None:
+        """Call this before `feed` in a message's handler, or the new messages would overtake that rest."""
+        self._requeue(list(self._batch))
+
     def _requeue(self, messages: list[Incoming]) -> None:
         self._waiting.extendleft(reversed(messages))
         self.held += sum([_queued_size(message) for message in messages])
@@ -292,6 +298,7 @@ class Peer:
     def _drop_input(self) -> None:
         """Free the unhandled input of an ended connection, whose owner may keep this object for long."""
         self._waiting.clear()
+        self._batch = iter(())
         if self.copying is not None:
             self.copying.close()
         self.copying = None
