@@ -114,6 +114,7 @@ def test_large_value_leaves_no_buffer_behind(last):
         *("surrogate", "reserved byte", "too deep", "short text", "further bytes", "missing item"),
     ],
 )
+@pytest.mark.guarantee("frames")
 def test_other_types_and_malformed_content_are_refused(decode, item, before):
     with pytest.raises(ValueError, match=r"^not plain data: \S"):
         decode(b"\xdd" + (before + 1).to_bytes(4) + bytes(before) + item)
@@ -152,6 +153,7 @@ def test_declared_length_of_a_scalar_allocates_nothing(decode, kind):
 
 
 @pytest.mark.parametrize("item", [b"\x80", b"\x90", b"\x91\x90", b"\x81\0\x80"], ids=bytes.hex)
+@pytest.mark.guarantee("frames")
 def test_many_small_containers_build_little_more_than_json_within_the_limit(item):
     content = list_of(item, SMALL_LIMIT // len(item))
     as_json = b"[%b0]" % (b"[[[]]]," * (SMALL_LIMIT // 7))
@@ -169,6 +171,7 @@ def test_containers_that_fit_the_limit_as_json_are_not_refused(item):
 
 
 @pytest.mark.parametrize("item", [b"\x80", b"\x91\x90"], ids=bytes.hex)
+@pytest.mark.guarantee("frames")
 def test_containers_are_charged_before_the_value_is_finished(item):
     charges = []
     steps = unpacking(list_of(item, 2 * SMALL_LIMIT // len(item)), LIMIT, charges.append)

@@ -315,6 +315,7 @@ def send_mixed(cap, values):
 
 
 @pytest.mark.parametrize("kind", [Server, JsonServer])
+@pytest.mark.guarantee("frames")
 def test_frames_and_messages_of_one_read_keep_their_order(kind):
     pair = Pair(kind)
     _answers = send_mixed(pair.cap, "abcdefgh")
@@ -460,6 +461,7 @@ def test_capabilities_of_a_reply_keep_their_identity_and_are_released():
     ("limits", "refusal"),
     [({"calls_in": 2}, "too many calls"), ({"call_bytes_in": 1000}, "parameters of calls in progress")],
 )
+@pytest.mark.guarantee("frames")
 def test_frame_beyond_a_limit_is_refused_and_does_not_run(limits, refusal, method):
     pair = Pair(**limits)
     assert pair.feed(*(encoded_call(number, "later", bytes(400)) for number in (1, 2))) == []
@@ -565,6 +567,7 @@ def test_named_capability_can_be_passed_back_and_is_dropped_with_its_connection(
     assert server in pair.callee.dropped_objects
 
 
+@pytest.mark.guarantee("frames")
 def test_name_that_was_not_granted_fails_its_calls_and_takes_no_memory():
     pair, named = with_grants()
     answers = [call(named(f"other {number}"), "now") for number in range(3)]
@@ -618,6 +621,7 @@ def converting_pair(kind):
 MANY_VALUES = [[]] * 70_000
 
 
+@pytest.mark.guarantee("frames")
 def test_large_frame_becomes_json_in_charged_steps_while_later_calls_wait():
     pair, sender = converting_pair(JsonServer)
     large = encoded_call(1, "later", MANY_VALUES, [(SENDER_HOSTED, 0, None)])

@@ -129,6 +129,14 @@ def network_grants(round_):
     return {"tcp": f"127.0.0.1:{round_['port']}", "http": f"localhost=127.0.0.1:{round_['web_port']}"}
 
 
+def create_fiber_with_imports(create, process, plan, *rest):
+    """Let `call-object` reach the granted function, as it does in a component that imports it."""
+    fiber = create(process, plan, *rest)
+    if "echo" in plan.capabilities:
+        process.open_import_calls({"echo": plan.capabilities["echo"]})
+    return fiber
+
+
 def start_with_request(start, plan):
     """Stand in for a site with one request. A long body stays incomplete, and its client leaves."""
     if [*plan.args][:1] != ["request"]:
@@ -314,7 +322,9 @@ async def main(scratch, options):
     async with Node(
         features=False, runners=2, max_memory=1 << 40, **{"cache_dir": scratch / "cache", **options}
     ) as node:
-        node.guests.executor.start = partial(start_with_request, node.guests.executor.start)
+        executor = node.guests.executor
+        executor.start = partial(start_with_request, executor.start)
+        executor._create_fiber = partial(create_fiber_with_imports, executor._create_fiber)
         print(port, flush=True)
         while round_ := await asyncio.to_thread(pickle.load, sys.stdin.buffer):
             top, growth = Path(tempfile.mkdtemp(dir=scratch)), []

@@ -183,7 +183,7 @@ await asyncio.sleep(0)
 while not os.path.exists("/data/done"):
     time.sleep(0.01)
 """
-    options = {"capabilities": {"touch": lambda: (tmp_path / "done").touch()}, "isolation": isolation}
+    options = {"capabilities": {"touch": (tmp_path / "done").touch}, "isolation": isolation}
     result = await node.run(source, dirs=[Dir(tmp_path, "/data")], limits={"deadline": 60}, **options)
     assert result.ok, result.stderr
 

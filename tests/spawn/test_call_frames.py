@@ -22,11 +22,13 @@ from wetware import Proxy, exported, leash
 from wetware.base.steps import finish
 from wetware.base.typed_values.envelope import KEY
 from wetware.base.values import plain_data
+from wetware.base.values.message_pack import pack_if_plain
 from wetware.base.values.raw_parts import restoring_call
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.frames import MAX_ARGUMENT_BYTES, OBJECT_INTERFACE, CallFrame
 from wetware.capnp.rpc.vat import Vat
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
+from wetware.spawn.calls import reply_forms
 from wetware.spawn.calls.exports import encode_call, encode_for, reply_of
 from wetware.spawn.calls.handles import Conventions
 from wetware.spawn.calls.json_calls import converting_to_json
@@ -194,6 +196,7 @@ async def test_value_arrives_as_it_does_with_json(connected, value, typed):
     assert await outcome(with_frames) == await outcome(proxy_of(JsonStore(), typed=typed))
 
 
+@pytest.mark.guarantee("frames")
 async def test_approver_and_record_see_the_values_of_frames(connected):
     asked, records = [], []
     leashed = leash(Store(), ask=lambda call: asked.append(call["value"]) or True, record=records.append)
@@ -210,6 +213,7 @@ async def test_approver_and_record_see_the_values_of_frames(connected):
 
 @pytest.mark.parametrize("arguments", [b"", b"\xc1", b"\x92\x90\x90", b"\xa2ab", b"\x91\x90"])
 @pytest.mark.parametrize("target", ["object", "asking leash", "schema"])
+@pytest.mark.guarantee("frames")
 async def test_malformed_frame_calls_nothing_and_keeps_the_connection(connected, target, arguments):
     store = await connected(TARGETS[target]())
     answer = hook_of(store).send(OBJECT_INTERFACE, 0, CallFrame("echo_named", arguments, 0, False))
@@ -436,6 +440,26 @@ class Account(Shown):
 ROW = {"name": "ada", "password": "hidden"}
 
 
+@pytest.mark.guarantee("frames")
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_caller_pays_for_packing_a_large_result_once(is_async, monkeypatch):
+    rows, charges, packed = [{"id": number} for number in range(10_000)], [], []
+    monkeypatch.setattr(reply_forms, "pack_if_plain", lambda each: packed.append(each) or pack_if_plain(each))
+
+    async def later():
+        return rows
+
+    async with Vat() as own, Vat(Proxy(exported(later if is_async else lambda: rows))) as other:
+        near, far = own.connect_memory(other)
+        near.link.peer.ask_for_frames()
+        far.link.peer.connection.answers.sender.on_cpu = charges.append
+        hook = hook_of(near.bootstrap())
+        await until(lambda: hook.resolved().takes_frames())
+        assert await proxy_of(HostObject(hook.resolved()))() == rows
+    assert packed == [rows]
+    assert sum(charges) > 0
+
+
 def returning(value, hint):
     def find():
         return value
@@ -469,6 +493,7 @@ async def test_result_that_its_hint_does_not_describe_is_not_sent(connected, sho
     assert shortcuts == ["run"]
 
 
+@pytest.mark.guarantee("frames")
 async def test_arguments_are_checked_and_converted_by_their_hints(connected, shortcuts):
     seen = []
 

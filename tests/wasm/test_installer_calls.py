@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from wetware.base.guest_protocol.installation import INSTALLER_NAME
 from wetware.base.values import plain_data
-from wetware.host.isolated_subprocesses import _InstallerCalls
+from wetware.host.import_calls import ImportCalls
 from wetware.sandbox.installer import Installer
 from wetware.spawn.calls.host_objects import as_capability
 from wetware.wasm.isolation.sandbox_messages import ToNode
@@ -38,10 +39,11 @@ MALFORMED = {
 async def test_malformed_call_to_the_installer_is_refused_and_downloads_nothing(case, monkeypatch, caplog):
     downloads, replies = [], asyncio.Queue()
     monkeypatch.setattr("wetware.sandbox.installer._download_in_turn", downloads.append)
-    root = SimpleNamespace(limits=Limits(), ending=None, usages=(), charge_for=id)
-    calls = _InstallerCalls(root, as_capability(Installer(["listed"])))
+    buffers = SimpleNamespace(add_source=lambda _: id)
+    root = SimpleNamespace(limits=Limits(), ending=None, usages=(), charge_for=id, buffers=buffers)
+    calls = ImportCalls(root, {INSTALLER_NAME: as_capability(Installer(["listed"]))})
     host = SimpleNamespace(
-        call_installer=lambda method, arguments, _: calls.send(method, arguments, replies.put_nowait),
+        call_installer=lambda request, _: calls.start(request, replies.put_nowait),
         close=calls.close,
     )
     own, worker = socket.socketpair()
@@ -49,7 +51,7 @@ async def test_malformed_call_to_the_installer_is_refused_and_downloads_nothing(
         server = SandboxServer(root, own, host)
         answers = []
         for content in MALFORMED[case], call(b"read", 0):
-            server._handle(ToNode.CALL, 43, content)
+            server._handle(ToNode.CALL, 43, INSTALLER_NAME.encode() + b"\0" + content)
             answers.append(await replies.get())
         server.close()
     assert [each[0] for each in answers] == ["x", "r"]  # an exception, and a result

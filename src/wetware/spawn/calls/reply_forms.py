@@ -130,9 +130,14 @@ class ReplyForm(NamedTuple):
     packs_images: bool = False
     is_packed: bool = False
 
-    def encode(self, result: object, hint: ResultHint | None) -> tuple[Encoded, dict[str, object]]:
-        """Return an encoded result, and the reply's other fields. Raises `LocalError`, also for a handle."""
-        if self.is_packed and (content := packed_if_plain(result, hint)) is not None and self._fits(content):
+    def encode(
+        self, result: object, hint: ResultHint | None, packed: bytes | None = None
+    ) -> tuple[Encoded, dict[str, object]]:
+        """Return an encoded result, and the reply's other fields. Raises `LocalError`, also for a handle.
+
+        `packed` is what `packed_if_plain` has returned already.
+        """
+        if self.is_packed and (content := packed or packed_if_plain(result, hint)) and self._fits(content):
             return content, {IS_PACKED: True}
         if not (self.is_typed or self.keeps_decimals or self.packs_images or self.is_packed):
             # A shortcut, which converts only if it must.

@@ -16,7 +16,7 @@ with the same key.
 
 The node serves a worker over sockets (`messages.py`): its streams (`stream_server.py`), its network
 (`network_server.py`), and its subprocesses (`sandbox_server.py`), which run in the root's worker
-(`worker_sandbox.py`). `channel_socket.py` carries its RPC connection, and `file_mirror.py` keeps a copy of its
-files. A worker reads its guest's stack in a thread with its own socket (`stack_requests.py`), and the node
-samples it before a limit on time (`guest_stack.py`).
+(`worker_sandbox.py`). `channel_socket.py` carries its RPC connection, and `file_mirror.py` keeps a copy of
+its files. A worker reads its guest's stack in a thread with its own socket (`stack_requests.py`), and the
+node samples it before a limit on time (`guest_stack.py`).
 """
