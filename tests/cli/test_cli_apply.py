@@ -267,9 +267,9 @@ async def test_repetition_reports_the_rollback_of_an_update_that_an_earlier_run_
 
 
 @pytest.mark.slow
-async def test_zone_of_an_interval_gets_a_warning(apply, caplog):
-    await apply(f"{QUEUE}[queue.mails.schedule.a]\nevery = '24h'\nzone = 'Europe/Berlin'", dry_run=True)
-    assert "ignores its zone" in caplog.text
+async def test_zone_of_an_interval_is_refused(apply):
+    with pytest.raises(CommandError, match="remove `zone`"):
+        await apply(f"{QUEUE}[queue.mails.schedule.a]\nevery = '24h'\nzone = 'Europe/Berlin'", dry_run=True)
 
 
 @pytest.mark.slow

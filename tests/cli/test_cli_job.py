@@ -165,4 +165,6 @@ def test_stopping_a_node_lets_its_running_job_finish(fleet):
     assert b"already done" in fleet.ww("job", "cancel", "q", "ada", code=127).stderr
     assert b"'ada' is done" in fleet.ww("job", "retry", "q", "ada", code=0).stderr
     assert job("logs", "q", "ada", "--attempt", "1")["reason"]["text"] == "exited with code 0"
-    assert b"1 job again, of which 1 had been cancelled" in fleet.ww("job", "retry", "q", code=0).stdout
+    assert b"0 jobs again" in fleet.ww("job", "retry", "q", code=0).stdout
+    retried = fleet.ww("job", "retry", "q", "bob", code=0)
+    assert b"1 job again, of which 1 had been cancelled" in retried.stdout

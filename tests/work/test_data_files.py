@@ -293,7 +293,7 @@ async def test_retried_files_stay_data(node):
     await add_as_guest(node, jobs, {"extra.py": ""})
     await jobs.add(["own"], files={"own": {"extra.py": ""}})
     for _ in range(2):
-        assert await jobs.cancel("k", "own") == await jobs.retry() == 2
+        assert await jobs.cancel("k", "own") == await jobs.retry("k", "own") == 2
     await jobs.use("import extra")
     done = await results(jobs)
     assert done["own"].ok

@@ -79,7 +79,9 @@ async def test_group_survives_failure_cancellation_and_retry(world):
     await jobs.schedule("c", 1, every=8, group="c")
     world.node()
     await asyncio.sleep(12)
-    assert await jobs.retry() == 2
+    assert await jobs.retry() == 1
+    assert (await jobs.state("b1")).state == "failed", "a cancelled job needs its key"
+    assert await jobs.retry("b1") == 1
     assert {each.key[0]: each.group async for each in jobs.states()} == {"a": "a", "b": "b", "c": "c"}
 
 

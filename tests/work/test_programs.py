@@ -41,11 +41,12 @@ async def test_header_adds_no_package_that_the_program_has(name):
 
 
 @pytest.mark.parametrize("header", UNUSABLE_HEADERS)
-async def test_script_with_an_invalid_header_is_kept_with_a_warning(header, tmp_path, caplog):
+async def test_script_with_an_invalid_header_is_refused(header, tmp_path):
     (script := tmp_path / "script.py").write_text(header)
-    assert await source_of(script, Options(), fetch=True) == (header.encode(), ".py")
-    assert await packages_with_header(header, [], None) is None
-    assert caplog.text.count("script metadata") == 2
+    for call in source_of(script, Options(), fetch=True), packages_with_header(header, [], None):
+        with pytest.raises(LocalError, match=r"(?s)script metadata.*fetch_packages=False"):
+            await call
+    assert header.encode() in (await source_of(script, Options(), fetch=False))[0]
 
 
 async def test_header_in_a_folder_is_reported(tmp_path, caplog):
@@ -79,19 +80,21 @@ async def test_header_adds_to_the_packages_of_queues_and_functions(tmp_path):
 @pytest.mark.slow
 @pytest.mark.usefixtures("index")
 @pytest.mark.parametrize("package", ["absent", "tiny"])
-async def test_source_runs_without_an_unavailable_or_forbidden_package(package, tmp_path, caplog):
+async def test_source_with_an_unavailable_or_forbidden_package_is_refused(package, tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT + '\npackages = ["absent"]\n') as cluster:
         functions = (await cluster.login("ada")).client.functions
-        name = await functions.start(HEADER.replace("tiny", package) + "def one(): return 1")
-        assert (await functions.wait(name)).value == 1
-    assert "gets none of the packages" in caplog.text
+        source = HEADER.replace("tiny", package) + "def one(): return 1"
+        with pytest.raises(LocalError, match=rf"(?s){package}.*fetch_packages=False"):
+            await functions.start(source, name="f")
+        await functions.start(source, name="f", fetch_packages=False)
+        assert (await functions.wait("f")).value == 1
 
 
 @pytest.mark.slow
 async def test_wrong_name_in_imports_warns_the_caller_and_isolated_work_still_runs(tmp_path, caplog):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         client = (await cluster.login("ada")).client
-        jobs, source = await client.jobs("queue"), "def one(): return 1"
+        jobs, source = await client.jobs("queue"), "def one(): return 1\none()"
         for give in (jobs.use, client.functions.register, client.functions.start):
             for name in ("json", "jsno"):
                 caplog.clear()
@@ -100,8 +103,8 @@ async def test_wrong_name_in_imports_warns_the_caller_and_isolated_work_still_ru
         assert (await client.functions.wait(given)).value == 1
 
 
-async def first_output(service, program):
-    await service.run(program, args=["ada"])
+async def first_output(service, program, **options):
+    await service.run(program, args=["ada"], **options)
     while not any(said := [each.said for each in (await service.state()).copies]):  # noqa: ASYNC110 - no event
         await asyncio.sleep(0.02)
     return said[0]
@@ -131,7 +134,7 @@ async def test_queue_and_service_run_a_large_program_with_its_packages(form, tmp
 
 
 @pytest.mark.slow
-async def test_folder_with_unusable_requirements_is_still_a_service(tmp_path, caplog):
+async def test_folder_with_unusable_requirements_is_deployed_only_without_them(tmp_path):
     (program := tmp_path / "project").mkdir()
     (program / "__main__.py").write_text("print('hello')")
     (program / "requirements.txt").write_text("-e .")
@@ -139,24 +142,13 @@ async def test_folder_with_unusable_requirements_is_still_a_service(tmp_path, ca
         client = (await cluster.login("ada")).client
         with pytest.raises(LocalError, match="not a wheel"):
             await (await client.jobs("queue")).use(program)
-        assert "hello" in await first_output(await client.service("service"), program)
-    assert "gets none of the packages" in caplog.text
+        with pytest.raises(LocalError, match=r"not a wheel.*fetch_packages=False"):
+            await (service := await client.service("service")).run(program)
+        assert "hello" in await first_output(service, program, fetch_packages=False)
 
 
-@pytest.mark.slow
-async def test_folder_is_still_a_service_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
-    monkeypatch.setattr("wetware.packages.build.fetch", Mock(side_effect=BrokenError("out of reach")))
-    (program := tmp_path / "project").mkdir()
-    (program / "__main__.py").write_text("print('hello')")
-    (program / "requirements.txt").write_text("uvicorn")
-    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
-        service = await (await cluster.login("ada")).client.service("service")
-        assert "hello" in await first_output(service, program)
-    assert "declares: out of reach" in caplog.text
-
-
-async def test_script_of_a_queue_is_kept_if_the_index_is_unreachable(tmp_path, caplog, monkeypatch):
+async def test_script_is_refused_if_the_index_is_unreachable(tmp_path, monkeypatch):
     monkeypatch.setattr(packages, "script_with_packages", Mock(side_effect=BrokenError("out of reach")))
     (script := tmp_path / "script.py").write_text(HEADER)
-    assert await source_of(script, Options(), fetch=True) == (HEADER.encode(), ".py")
-    assert "declares: out of reach" in caplog.text
+    with pytest.raises(BrokenError, match="out of reach"):
+        await source_of(script, Options(), fetch=True)

@@ -16,14 +16,14 @@ from wetware.base.guest_protocol.snippet_request import MAX_FILE_BYTES
 from wetware.base.keyword_arguments import delay_seconds
 from wetware.base.system.host_paths import open_host_path
 from wetware.base.units import parse_duration
-from wetware.errors import LimitError, LocalError, WetwareError
+from wetware.errors import LimitError, LocalError
 from wetware.sandbox.function_source import ITEM_VARIABLE, CheckedSource, source_with_call
 from wetware.sandbox.run import converting_files, source_only_options
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.options import Options, Role, check_values
 from wetware.wasm.python.bundle import MAX_FILES, BundleError, check_name, is_bundle
 from wetware.wasm.python.path_conflicts import checking_paths
-from wetware.work.programs import read_program, warn_about_packages
+from wetware.work.programs import read_program
 
 if TYPE_CHECKING:
     from wetware.base.steps import Steps
@@ -192,9 +192,7 @@ async def source_of(program: object, options: Options, *, fetch: bool) -> tuple[
         return source, ""
     if isinstance(program, str) and not _is_program_path(program):
         reject_file_name(program)
-        _warn_about_source(
-            source := program.removeprefix("\ufeff"), compiles=isinstance(program, CheckedSource)
-        )
+        _check_source(source := program.removeprefix("\ufeff"), compiles=isinstance(program, CheckedSource))
         return source, ""
     if not isinstance(program, str | Path | bytes):
         raise LocalError("invalid program: pass a function, Python source, or a program's path or bytes")
@@ -206,18 +204,12 @@ async def source_of(program: object, options: Options, *, fetch: bool) -> tuple[
         content = await asyncio.to_thread(_read_file, path)
         if path.suffix != ".py" or b"///" not in content:
             return content, path.suffix
-        try:
-            content = await read_program(program, fetch=fetch)
-        except WetwareError as error:
-            warn_about_packages(path.name, error)
-            return content, path.suffix
-    else:
-        content = await read_program(program, fetch=fetch)
+    content = await read_program(program, fetch=fetch)
     return content, ".pyz" if is_bundle(content) else ".wasm"
 
 
-def _warn_about_source(source: str, *, compiles: bool) -> None:
-    """Log likely mistakes. A syntax error is only a warning, since guests may run a newer Python."""
+def _check_source(source: str, *, compiles: bool) -> None:
+    """Refuse source whose jobs would do nothing. A syntax error only warns: guests may run a newer Python."""
     try:
         last = ast.parse(source).body[-1:]
     except SyntaxError as error:
@@ -228,7 +220,7 @@ def _warn_about_source(source: str, *, compiles: bool) -> None:
     else:
         if last and isinstance(last[0], ast.FunctionDef | ast.AsyncFunctionDef):
             call = f"{'await ' * isinstance(last[0], ast.AsyncFunctionDef)}{last[0].name}(item)"
-            _log.warning("the program ends with a function that it never calls: add the line `%s`", call)
+            raise LocalError(f"the program ends with a function that it never calls: add the line `{call}`")
 
 
 def _is_program_path(program: object) -> bool:

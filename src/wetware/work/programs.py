@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.text import to_utf8
-from wetware.errors import BrokenError, LimitError, LocalError, NotRunnableError
+from wetware.errors import BrokenError, LocalError, NotRunnableError, WetwareError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from wetware.spawn.options import Options
     from wetware.work.access import Access
@@ -22,7 +22,6 @@ __all__ = [
     "packages_with_header",
     "read_program",
     "warn_about_imports",
-    "warn_about_packages",
 ]
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -35,7 +34,8 @@ async def read_program(program: str | Path | bytes, *, fetch: bool) -> bytes:
     content = await program_bytes(program)
     if isinstance(program, bytes) or not fetch:
         return content
-    return await asyncio.to_thread(_with_packages, Path(program)) or content
+    with _naming_the_remedy():
+        return await asyncio.to_thread(_with_packages, Path(program)) or content
 
 
 def check_packages_and_imports(options: Options) -> None:
@@ -49,7 +49,10 @@ def check_packages_and_imports(options: Options) -> None:
 
 
 async def packages_with_header(source: str, given: Sequence[str], access: Access) -> list[str] | None:
-    """Return `given` and the other packages in the header of source code, or None if it adds none."""
+    """Return `given` and the other packages in the header of source code, or None if it adds none.
+
+    Raises `LocalError` or `LimitError` if the header is invalid, or its packages are unavailable or refused.
+    """
     if "///" not in source:
         return None
     from wetware.packages.declared import header_requirements
@@ -57,21 +60,17 @@ async def packages_with_header(source: str, given: Sequence[str], access: Access
     from wetware.wasm.python.data_package import package_name_of
 
     present = {"wetware", *map(package_name_of, given)}  # two versions of one package would conflict
-    try:
+    with _naming_the_remedy():
         added = [each for each in header_requirements(source) if package_name_of(each) not in present]
         if not added:
             return None
         packages = [*given, *added]
         refusal = await access.refusal_reason({"packages": packages})
         if refusal and not await access.refusal_reason({"packages": [*given]}):
-            warn_about_packages("the program", refusal)
-            return None
+            raise LocalError(f"the node refuses the packages that the program declares: {refusal}")
         # A node that cannot build the list would fail all the work, even if it imports none of them.
         with contextlib.suppress(BrokenError):  # the nodes may still reach the index
             await program_with_packages(packages)
-    except (LocalError, LimitError) as error:
-        warn_about_packages("the program", error)
-        return None
     return packages
 
 
@@ -90,9 +89,16 @@ def warn_about_imports(options: Options) -> None:
             _log.warning("the option `imports` has a wrong name: %s", error)
 
 
-def warn_about_packages(what: str, reason: object) -> None:
-    """Report unusable packages. This is not an error: working programs list packages for the host."""
-    _log.warning("%s gets none of the packages that it declares: %s", what, reason)
+@contextlib.contextmanager
+def _naming_the_remedy() -> Iterator[None]:
+    """Add a hint to an error about declared packages, which a program may list only for the host."""
+    try:
+        yield
+    except WetwareError as error:
+        error.args = (
+            f"{error}; to deploy without the declared packages, pass fetch_packages=False (--no-fetch)",
+        )
+        raise
 
 
 def _with_packages(path: Path) -> bytes | None:

@@ -369,7 +369,7 @@ class RetryResult:
 def retry(*, queue: str, keys: tuple[str, ...], fresh: bool, **options: Any) -> RetryResult | RerunFunctions:
     """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts.
 
-    Cancelled jobs count as failed: remove those that must not run.
+    A cancelled job runs again only if you give its key.
 
     For the queue `functions`, this works like `ww function retry`.
     """

@@ -119,9 +119,9 @@ export async function queue(route) {
     const { rows, total } = await get("/list", { kind: "queues", account, search: name });
     if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
   }
-  const count = plural(counts.failed + counts.cancelled, "job");
+  const count = plural(counts.failed, "job");
   const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
-  const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
+  const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed jobs of the queue run again. Cancelled jobs do not.", retry);
   return [heading([link("Queues", ["queues"])], name, pausedBadge(paused), typeof paused === "boolean" && pauseOrResume("queue", { account, name }, paused), counts.failed > 0 && button("Retry all failed", ask)),
     facts({ Account: await accountName({ account }) }), content];
 }
