@@ -3,6 +3,7 @@
 import contextlib
 import enum
 import json
+from functools import partial
 
 import pytest
 from guests_fixtures import NEEDS_PYTHON_GUESTS
@@ -100,6 +101,33 @@ async def test_old_node_applies_the_call_timeout_of_work_that_a_current_client_h
         await (jobs := await client.jobs("calls")).resume()
         result = await jobs.result("a", wait="8m")  # the default timeout is longer
         assert "'cluster/absent' has no provider" in result.stderr, result
+
+
+@pytest.mark.nightly
+async def test_old_node_finishes_a_parent_with_an_inherited_answer_and_its_child(envs, tmp_path):
+    source = """
+async def parent(is_first):
+    if is_first:
+        await expect()
+        await functions.start("order", "tea", name="child")
+        continue_as_new(False)
+    return [await expect(), await expect("last")]"""
+    async with current_node_that_writes(envs, tmp_path) as client:
+        functions = client.functions
+        await functions.register(ORDER)
+        await functions.start(source, True, name="parent", capabilities={"functions": functions})
+        for number in 2, 1:
+            await functions.answer(f"parent/{number}", number)
+        for name, what in ("parent", "last"), ("child", ""):
+            await until(
+                partial(functions.state, name),
+                lambda state, what=what: state.state == "waiting" and ("", what) in state.asks.values(),
+                seconds=10 * TIMEOUT_SECONDS,
+            )
+    async with old_node_alone(envs, tmp_path) as client:
+        for address, value in ("parent/2", [2, 7]), ("child/1", ["tea", 7]):
+            await client.functions.answer(address, 7)
+            assert (await client.functions.wait(address.partition("/")[0])).value == value
 
 
 class Tally:

@@ -14,6 +14,7 @@ runs the tasks, and `monitor/` reports on them.
   `node/rollout.py` updates them. `endpoints.py` has their addresses.
 - Durable functions: `functions.py` is the client, and `answers.py` stores what they wait for.
   `node/function_runner.py` runs them, and `guest/functions.py` is the part inside the guest.
+  `function_children.py` passes a cancellation on to the functions that one has started.
 - Secrets: `secrets.py` is the client, and `node/secret_store.py` encrypts them.
 
 `stored_spec.py` and `stored_values.py` convert options and values for the store, and `placement.py` applies

@@ -17,13 +17,16 @@ from wetware.work.core.functions import (
     ANSWER_TIME_PREFIX,
     ANSWERER_PREFIX,
     CANCEL_PREFIX,
+    CHILD_PREFIX,
     DEADLINES_KEY,
     EARLY_ANSWER_PREFIX,
     FUNCTION_PREFIX,
+    PREDECESSOR_KEY,
     REPLY_PREFIX,
     Answerer,
     AwaitedAnswer,
     Function,
+    Predecessor,
     WaitDeadlines,
     parse_wait_number,
 )
@@ -86,6 +89,8 @@ async def store_answer(
         if deadlines is not None and deadlines.is_too_late(function, number, now / 1e9):
             return False
         absent = {key: 0} if as_person else {key: 0, early: 0}
+        if wait is None and (inherited := await _inherited_answer_key(store, name, function, int(number))):
+            absent[inherited] = 0
         put = {early if wait is None else key: content}
         put[f"{early.removesuffix(number)}{ANSWER_TIME_PREFIX}{number}"] = now.to_bytes(8)
         if as_person:
@@ -97,6 +102,20 @@ async def store_answer(
         if any(item.key in absent for item in outcome.found):
             return False
     return False
+
+
+async def _inherited_answer_key(store: Store, name: str, function: Function, number: int) -> str:
+    """Return where an answer is until the first turn of a successor moves it; "" for other functions."""
+    early = f"{EARLY_ANSWER_PREFIX}{name}"
+    if (
+        function.turn
+        or (found := await store.get(f"{early}/{function.instance_id}/{PREDECESSOR_KEY}")) is None
+    ):
+        return ""
+    predecessor = Predecessor.of(found.value)
+    return (
+        "" if predecessor is None else f"{early}/{predecessor.instance_id}/{predecessor.last_wait + number}"
+    )
 
 
 async def _read_deadlines(store: Store, name: str, function: Function) -> WaitDeadlines:
@@ -178,9 +197,10 @@ async def delete_messages(
         EARLY_ANSWER_PREFIX,
         CANCEL_PREFIX,
         REPLY_PREFIX,
+        CHILD_PREFIX,
     ),
 ) -> None:
-    """Delete the answers, replies and cancellations that an ended or removed function has left behind.
+    """Delete the answers, replies, cancellations and links that an ended or removed function has left.
 
     Nothing is deleted if the name has been reused, because the messages then belong to the new function.
     `queue` is the key prefix of the account's functions, unless `store` is already narrowed to it.

@@ -10,6 +10,8 @@
 - `function_runner.py` runs durable functions, one `function_turn.py` at a time. `call_journal.py` stores the
   replies of a turn, `reply_order.py` orders them for a repeated one, and `function_cancellation.py` times the
   cleanup.
+- `turn_children.py` has the functions that a turn starts, and `inherited_answers.py` gives a successor the
+  answers that its predecessor has left.
 - `timer_runners.py` adds scheduled jobs, and deletes expired results.
 
 `names.py`, `grants.py` and `secret_store.py` turn stored options into live resources. Work that calls a

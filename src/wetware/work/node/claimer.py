@@ -41,6 +41,7 @@ from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import OUTCOME_NOT_STORED, WaitingReason, waiting_reason_key
+from wetware.work.function_children import cancel_children
 from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
 from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
 from wetware.work.pacing import Pacer
@@ -557,6 +558,14 @@ class Claimer:
                     exponential_delay(attempt, RETRY_DELAY_SECONDS, MAX_RETRY_SECONDS_WHILE_STORE_FULL)
                 )
         raise AssertionError("unreachable")
+
+    async def cancel_children(self, function: RecordKey) -> None:
+        """Cancel the functions that a function has started, retrying until the store accepts that."""
+        while True:
+            try:
+                return await cancel_children(self._store, function.key, queue=function.queue)
+            except BrokenError, ClosedError, LimitError:
+                await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def delete_messages(self, function: RecordKey) -> None:
         """Delete the messages that an ended function has left behind, retrying until the store responds."""

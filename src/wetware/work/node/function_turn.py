@@ -44,6 +44,7 @@ from wetware.work.core.functions import (
     ORIGIN_PREFIX,
     Function,
     PendingWaitsReport,
+    parse_wait_number,
 )
 from wetware.work.core.waiting import RunsElsewhereError, StartError, classify_start_error
 from wetware.work.node.account_node import AccountSpawner
@@ -93,6 +94,7 @@ BEGIN_SNIPPET: Final = (
 RESUME_SNIPPET: Final = f"await {_GUEST_MODULE}.go_on(__answers, {REPORT_INTERVAL_SECONDS})"
 CANCEL_SNIPPET: Final = f"{_GUEST_MODULE}._mine().task.cancel()\n{RESUME_SNIPPET}"
 RESULT_SNIPPET: Final = f"{_GUEST_MODULE}.result()"
+LAST_WAIT_SNIPPET: Final = f"{_GUEST_MODULE}._mine()._count"
 _PASSED_WITHOUT_SAVING: Final = "an interrupted attempt at this turn could not be saved here either"
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -197,7 +199,13 @@ class FunctionTurn(TurnRecords):
                 given = changed(given, limits=replace(asked, memory=memory))
         claim = function_claim(place, self._fence, self._task)
         spec = await resolve_spec(
-            node, given, self._keys.next_key, repeats=True, journal=self.journal, claim=claim
+            node,
+            given,
+            self._keys.next_key,
+            repeats=True,
+            journal=self.journal,
+            claim=claim,
+            children=self._children,
         )
         if given.network and self._cancellation.is_repeated_turn:
             held = dict(spec.capabilities or {})
@@ -265,6 +273,8 @@ class FunctionTurn(TurnRecords):
                 self._note_calls_without_cleanup()
                 cancelled = self._cancellation.phase is Phase.CLEANING_UP and "CancelledError" in last.stderr
                 if last.ok and isinstance(sent.get("successor"), list):
+                    count = plain_field(await self._run_snippet(python, LAST_WAIT_SNIPPET, {}))
+                    self._last_wait = max(self._last_wait, parse_wait_number(f"{count!s:.10}"))
                     await self._continue_as_new(sent["successor"])
                 else:
                     await self._end_or_hand_over(Killed() if cancelled else last.reason, last)
@@ -366,6 +376,7 @@ class FunctionTurn(TurnRecords):
         answers: dict[str, object] = {KEEPS_RETRY_KEYS: True}
         await self._catch_up_if_cancelled(python, has_run=task is not None)
         if self._cancellation.phase in (Phase.RUNNING, Phase.CAUGHT_UP) and self._must_end():
+            await self._children.cancel()
             self._cancellation.start_cleanup()
             if task is None:
                 await self.journal.mark_cancelled_at_start()

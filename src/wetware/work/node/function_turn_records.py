@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError, LocalError
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS, Space
-from wetware.process.reasons import Limit, NodeLost, Shutdown
+from wetware.process.reasons import Exited, Limit, NodeLost, Shutdown
 from wetware.sandbox.result import Result, replaced
 from wetware.services.blobs.client import blobs_of
 from wetware.work.core.call_keys import CARRIED_KEYS_PREFIX, CallKeys, CarriedKeys, interrupted_seconds
@@ -31,6 +31,7 @@ from wetware.work.core.functions import (
     FUNCTION_PREFIX,
     FUNCTIONS_QUEUE,
     HISTORY_PREFIX,
+    PREDECESSOR_KEY,
     RESULT_PREFIX,
     STATE_PREFIX,
     UNSAVED_TIMERS_PREFIX,
@@ -39,6 +40,7 @@ from wetware.work.core.functions import (
     FunctionDefinition,
     FunctionOutcome,
     PendingWaitsReport,
+    Predecessor,
     State,
     WaitDeadlines,
     parse_wait_number,
@@ -55,6 +57,8 @@ from wetware.work.node.attempts import (
 )
 from wetware.work.node.call_journal import CallJournal
 from wetware.work.node.function_session import SLEEP_MARKER, Session
+from wetware.work.node.inherited_answers import move_inherited_answers
+from wetware.work.node.turn_children import TurnChildren
 from wetware.work.results import MAX_OUTPUT_BYTES, pack_result
 
 if TYPE_CHECKING:
@@ -104,6 +108,7 @@ class TurnRecords:
         self._deadlines = WaitDeadlines()  # as they are stored
         self._identity = place._replace(key=task.answer_address_prefix(place.key))
         self._keys = CallKeys(self._identity, task.turn, None, 0.0)
+        self._children = TurnChildren(self._claimer, place, self._fence)
         self._delivered: set[int] = set()  # the numbers of the answers that this attempt has received
         self.journal = CallJournal(runner, place, task, self._fence, self._store_warning)
 
@@ -176,12 +181,19 @@ class TurnRecords:
         return None if (found := await self._claimer.read_record(key)) is None else found.value
 
     async def _delete_inherited_messages(self) -> bool:
-        """Delete the answers to a previous execution. Return False if the claim is lost."""
+        """Take over or delete the answers to a previous execution. Return False if the claim is lost."""
         if not self._history.has_predecessor:
             return True
         key, batch = str(self._place), MAX_TRANSACTION_KEYS // 2
         keys = self._runner.inherited_messages(self._place, self._task)
-        put = await self._report_dropped_answers(keys)
+        if not keys:
+            return True
+        if (
+            moved := await move_inherited_answers(self._runner, self._place, self._task, self._version)
+        ) is None:
+            return False
+        keys = [each for each in keys if each not in moved]
+        put = await self._report_unused_answers(keys)
         for first in range(0, len(keys), batch):
             if not await self._claimer.write_when_possible(
                 {key: self._version}, put, keys[first : first + batch]
@@ -189,8 +201,8 @@ class TurnRecords:
                 return False
         return True
 
-    async def _report_dropped_answers(self, inherited: list[str]) -> dict[str, bytes]:
-        """Name the answers that `continue_as_new` has left behind. Return the record that stores this.
+    async def _report_unused_answers(self, inherited: list[str]) -> dict[str, bytes]:
+        """Name the answers to waits that `continue_as_new` has ended. Return the record that stores this.
 
         The predecessor could not do it, since an answer may be accepted until the moment it is replaced.
         """
@@ -208,11 +220,10 @@ class TurnRecords:
                 break
         if not dropped:
             return {}
-        remedy = "await all answers before calling it"
-        for number in dropped:
-            self._note(f"warning: continue_as_new dropped the accepted answer #{number}: {remedy}")
         numbers = ", ".join(f"#{number}" for number in dropped)
-        self._add_warning(f"continue_as_new dropped accepted answers ({remedy}): {numbers}")
+        warning = f"continue_as_new left accepted answers unused (await each reply before it): {numbers}"
+        self._note(f"warning: {warning}")
+        self._add_warning(warning)
         history = replace(
             self._history, stdout=self._state.stdout, stderr=self._state.stderr[-MAX_OUTPUT_BYTES:]
         )
@@ -381,9 +392,13 @@ class TurnRecords:
         history = replace(history, stderr=history.stderr + self._unused_replies_output())
         runs = end_attempt(self._runs, "", time.time())
         self._runner.ending.add(place)
-        key = self._answer_key(DELIVERED_ANSWERS_KEY, early=True).removeprefix(place.queue)
-        more = {key: " ".join(map(str, sorted(self._delivered))).encode()}
-        return await stored.start_successor(store, time.time(), history, runs, arguments, more)
+        now, early = time.time(), f"{EARLY_ANSWER_PREFIX}{place.key}"
+        own, successor = self._task.instance_id, Function(started=now).instance_id
+        more = {
+            f"{early}/{own}/{DELIVERED_ANSWERS_KEY}": " ".join(map(str, sorted(self._delivered))).encode(),
+            f"{early}/{successor}/{PREDECESSOR_KEY}": Predecessor(own, self._last_wait).content(),
+        }
+        return await stored.start_successor(store, now, history, runs, arguments, more)
 
     async def _hand_over(self, lost: ExitReason | None = None) -> None:
         """Store the output of a turn that a shutdown or a `lost` worker has ended, and let it be repeated."""
@@ -413,6 +428,8 @@ class TurnRecords:
         if is_final and not self._runner.is_cancelled(place, self._task):
             timeout = self._definition.timeout
             reason = Limit(EXECUTION_TIMEOUT, None, timeout if 0 < timeout < 1e11 else None)
+        if is_final and reason != Exited(0):  # a function that has returned has escaped its cancellation
+            await self._children.cancel()
         self._runner.ending.add(place)
         whole = replaced(
             result or Result(stdout_bytes=b"", stderr_bytes=b"", reason=reason),

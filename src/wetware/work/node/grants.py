@@ -6,6 +6,7 @@ account's session on that node, so it never exceeds what the node's policy grant
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
 
 from wetware.capnp.client import hook_of
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.client import Blobs
     from wetware.work.node.job_waits import JobWaits
     from wetware.work.node.names import AccountSession
+    from wetware.work.node.turn_children import TurnChildren
 
 __all__ = ["capability_for_grant"]
 
@@ -114,6 +116,20 @@ class _AwaitedFunctions(FunctionsObject):
             return await super().wait(name)
 
 
+class _FunctionsOfParent(FunctionsObject):
+    """The functions as a durable function holds them: those that it starts are its children."""
+
+    def __init__(self, access: _SessionAccess, children: TurnChildren) -> None:
+        super().__init__(Functions(access, data_only=True))
+        self._linking = FunctionsObject(Functions(access, data_only=True, parent=children.parent))
+        self._children = children
+
+    async def start(self, function: str, *arguments: object, name: str = "", detached: bool = False) -> str:
+        if detached or self._children.is_cleaning_up:
+            return await super().start(function, *arguments, name=name)
+        return await self._children.start(partial(self._linking.start, function, *arguments, name=name))
+
+
 async def _forward_to_store(server: _GrantedStore, params: MessageReader, context: Context) -> None:
     context.tail_call(server.store, context.interface_id, context.method_id, params)
 
@@ -140,13 +156,17 @@ class _GrantedStore(ExportedObject):
         return self.store
 
 
-def capability_for_grant(node: AccountSession, grant: Any, waits: JobWaits | None = None) -> Server:
+def capability_for_grant(
+    node: AccountSession, grant: Any, waits: JobWaits | None = None, children: TurnChildren | None = None
+) -> Server:
     """Return the capability for a stored grant. Raises `LocalError` if the node does not grant it."""
     match grant:
         case {"kind": "queue", "name": str(name)} if waits is not None:
             return exported(_AwaitedQueue(Jobs(_SessionAccess(node), name, data_only=True), waits))
         case {"kind": "functions"} if waits is not None:
             return exported(_AwaitedFunctions(Functions(_SessionAccess(node), data_only=True), waits))
+        case {"kind": "functions"} if children is not None:
+            return exported(_FunctionsOfParent(_SessionAccess(node), children))
         case {"kind": "queue", "name": str(name)}:
             return Jobs(_SessionAccess(node), name).capability
         case {"kind": "service", "name": str(name)}:

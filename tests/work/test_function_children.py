@@ -1,0 +1,189 @@
+"""A cancellation reaches the functions that a durable function has started, and no others."""
+
+import asyncio
+import time
+from dataclasses import replace
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from memory_cluster import WAIT_SECONDS
+
+from wetware import Cluster, Node
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import BrokenError
+from wetware.process.reasons import Killed
+from wetware.work.core.functions import Function
+from wetware.work.core.records import RecordKey
+from wetware.work.function_children import Parent
+from wetware.work.functions import Functions
+from wetware.work.node.claimer import Claimer
+from wetware.work.node.turn_children import TurnChildren
+
+pytestmark = PYTHON_GUESTS
+
+PROGRAM = """
+async def run(code):
+    import ast, inspect
+    names = {"expect": expect, "continue_as_new": continue_as_new, "functions": functions}
+    done = eval(compile(code, "code", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), names)
+    if inspect.isawaitable(done):
+        await done
+"""
+WAIT = "await expect('go')"
+
+
+def starting(name, code=WAIT, options=""):
+    return f"await functions.start('run', {code!r}, name={name!r}, {options})\n"
+
+
+@pytest.fixture
+async def functions(tmp_path):
+    async with (
+        asyncio.timeout(WAIT_SECONDS),
+        Node(data=tmp_path / "data") as node,
+        Cluster(node, ns="children", runtime=RuntimeDirectory(tmp_path / "run")),
+    ):
+        await node.functions.register(PROGRAM, capabilities={"functions": node.functions})
+        yield node.functions
+
+
+@pytest.fixture
+def records(functions):
+    return functions._access._work.narrowed("functions/")
+
+
+async def suspended(functions, *names):
+    for name in names:
+        while not ((state := await functions.state(name)) and state.state == "waiting" and state.asks):
+            assert state is None or state.reason is None, await functions.result(name)
+            await asyncio.sleep(0.02)
+
+
+async def assert_killed(functions, *names):
+    for name in names:
+        assert (await functions.wait(name)).reason == Killed(), name
+
+
+async def assert_unaffected(functions, *names):
+    await suspended(functions, *names)
+    for name in names:
+        await functions.answer(f"{name}/1")
+        assert (await functions.wait(name)).ok, name
+
+
+async def keys(records, prefix):
+    return [item.key.removeprefix(prefix) async for item in records.items(prefix)]
+
+
+@pytest.mark.slow
+async def test_running_parent_cancels_its_descendants_but_not_detached_ones_or_those_of_its_cleanup(
+    functions, records
+):
+    await functions.start("run", WAIT, name="shared")
+    code = starting("child", f"continue_as_new({starting('grandchild') + WAIT!r})")
+    code += starting("detached", options="detached=True") + starting("shared")
+    code += f"try:\n await functions.wait('child')\n print('went on')\nfinally:\n {starting('undo')}"
+    await functions.start("run", code, name="parent")
+    await suspended(functions, "child", "grandchild", "detached")
+    assert await functions.cancel("parent") == 1
+    await assert_killed(functions, "parent", "child", "grandchild")
+    assert (await functions.wait("parent")).stdout == ""
+    await assert_unaffected(functions, "detached", "shared", "undo")
+    assert await keys(records, "child/") == []
+
+
+@pytest.mark.slow
+async def test_timeout_reaches_children_from_before_a_successor_and_a_retry(functions, records):
+    fails_once = "if not await functions.result('ended'): raise ValueError\n"
+    code = starting("child") + starting("ended") + starting("reused")
+    await functions.start("run", code + f"continue_as_new({fails_once + WAIT!r})", name="parent")
+    assert "ValueError" in (await functions.wait("parent")).stderr
+    await assert_unaffected(functions, "ended")
+    await functions.retry("parent")
+    await suspended(functions, "parent")
+    assert await keys(records, "child/parent/") == ["child", "reused"]
+    await functions.remove("reused")
+    await functions.start("run", WAIT, name="reused")
+    task = Function.read((await records.get("function/parent")).value)
+    await records.put("function/parent", replace(task, expires=time.time()).content())
+    assert (await functions.wait("parent")).reason.which == "execution_timeout"
+    await assert_killed(functions, "child")
+    await assert_unaffected(functions, "reused")
+
+
+@pytest.mark.slow
+async def test_children_outlive_a_parent_that_returns_or_is_removed_and_its_namesake(functions):
+    await functions.start("run", starting("first"), name="parent")
+    assert (await functions.wait("parent")).ok
+    await functions.remove("parent")
+    await functions.start("run", starting("second") + WAIT, name="parent")
+    await suspended(functions, "parent")
+    await functions.remove("parent")
+    await functions.start("run", WAIT, name="parent")
+    await functions.cancel("parent")
+    await assert_killed(functions, "parent")
+    await assert_unaffected(functions, "first", "second")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("then", [None, "remove", pytest.param("restart", marks=pytest.mark.nightly)])
+async def test_children_end_although_no_node_can_resume_their_cancelled_parent(functions, records, then):
+    await functions.start("run", starting("child") + WAIT, name="parent")
+    await suspended(functions, "parent")
+    task = Function.read((await records.get("function/parent")).value)
+    await records.put("function/parent", replace(task, where=["gpu=yes"]).content())
+    if then is None:
+        await functions.cancel("parent")
+    else:  # as if the cancellation had not been passed on yet
+        await records.put(f"cancel/parent/{task.instance_id}", b"")
+        await getattr(functions, then)("parent")
+    await assert_killed(functions, "child")
+
+
+@pytest.mark.slow
+async def test_next_attempt_cancels_the_children_that_a_lost_one_has_not_reached(
+    functions, records, monkeypatch
+):
+    await functions.start("run", starting("a") + starting("b") + WAIT, name="parent")
+    await suspended(functions, "parent")
+    task = Function.read((await records.get("function/parent")).value)
+
+    async def die(*_):
+        monkeypatch.undo()
+        await functions.cancel("a")
+        await records.put("function/parent", replace(task, begun=1).content())  # its lease has expired
+        raise asyncio.CancelledError
+
+    monkeypatch.setattr(Claimer, "cancel_children", die)
+    await records.put(f"cancel/parent/{task.instance_id}", b"")
+    await assert_killed(functions, "parent", "a", "b")
+
+
+async def test_attempt_that_has_lost_its_claim_starts_no_child(functions, records):
+    fence = await records.put("attempts/parent", b"")
+    await records.put("attempts/parent", b"")
+    stale = Functions(functions._access, parent=Parent("parent", fence))
+    with pytest.raises(BrokenError, match="has ended"):
+        await stale.start("run", WAIT, name="child")
+    assert await functions.state("child") is None
+
+
+async def test_cancellation_waits_for_a_start_in_progress_and_refuses_later_ones():
+    events, may_end = [], asyncio.Event()
+
+    class FakeClaimer:
+        async def cancel_children(self, _):
+            events.append("cancelled")
+
+    async def send():
+        await may_end.wait()
+        events.append("started")
+
+    children = TurnChildren(FakeClaimer(), RecordKey("", "", "parent"), 1)
+    tasks = [asyncio.create_task(children.start(send)), asyncio.create_task(children.cancel())]
+    await asyncio.sleep(0)
+    with pytest.raises(ValueError, match="was cancelled"):
+        await children.start(send)
+    may_end.set()
+    await asyncio.gather(*tasks)
+    assert (events, children.is_cleaning_up) == (["started", "cancelled"], True)
