@@ -41,6 +41,7 @@ from wetware.wasm.python.patches.core_module import CoreModule
 from wetware.wasm.python.patches.fusing import merge_core_modules
 from wetware.wasm.python.patches.image import split_data_segments
 from wetware.wasm.python.patches.immortal import make_immortal
+from wetware.wasm.python.patches.input_hooks import add_input_hooks
 from wetware.wasm.python.patches.numbered_handles import rewrite_handles_as_numbers
 from wetware.wasm.python.patches.optimized_functions import use_optimized_functions
 from wetware.wasm.python.patches.password_hashes import add_password_hashes
@@ -85,7 +86,7 @@ def write_interpreter_files(
     make_immortal(content)
     shared = LinkAddresses()
     module = CoreModule(merge_core_modules(code, shared, GilLayout(*find_gil(content))))
-    correct_sqlite(module, content)
+    add_input_hooks(module, correct_sqlite(module, content))
     correct_type_slots(module)
     add_password_hashes(module)
     use_optimized_functions(module)

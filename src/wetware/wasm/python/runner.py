@@ -128,7 +128,7 @@ _BUILDER_PACKAGE: Final = "componentize-py"
 _BUILDER_VERSION_SERIES: Final = "0.25"
 _MAX_MESSAGE_LENGTH: Final = 2_000
 _LAYOUT_VERSION: Final = (
-    "units-2 immortal-2 network-1 stack-3 threads-2 files-7 sqlite-1 slots-1 hashes-1 optimized-1"
+    "units-2 immortal-2 network-1 stack-3 threads-2 files-7 sqlite-1 slots-1 hashes-1 optimized-1 inputs-1"
 )
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []

@@ -9,4 +9,5 @@
 - `libc_corrections.py`, `sqlite_corrections.py` and `slot_corrections.py` correct behaviour, and `c_stack.py`
   makes the C stack grow on demand.
 - `duplicates.py` adds `dup`, and `password_hashes.py` adds PBKDF2 and scrypt.
+- `input_hooks.py` lets a durable function record the wall clock and random bytes.
 """

@@ -181,8 +181,11 @@ _PARSE_DATE_WAT: Final = f"""
     (local.get $failed)"""
 
 
-def correct_sqlite(module: CoreModule, image: bytearray) -> None:
-    """Correct SQLite in the interpreter's code and memory image. Raises `BrokenError`."""
+def correct_sqlite(module: CoreModule, image: bytearray) -> int:
+    """Correct SQLite in the interpreter's code and memory image. Raises `BrokenError`.
+
+    Return the address of the word that points to the buffer with the seed.
+    """
     if image.count(_SEED_MARKER) != 1:
         raise BrokenError("componentize-py has built a Python without exactly one buffer for SQLite's seed")
     # The buffer's address differs between builds, and the code must not. So a static word points to it.
@@ -196,6 +199,7 @@ def correct_sqlite(module: CoreModule, image: bytearray) -> None:
         module.wrap_function(indices["isDate"], _PARSE_DATE_WAT, indices)
     except KeyError as error:
         raise BrokenError(f"componentize-py has built a Python without the function {error}") from None
+    return seed_pointer
 
 
 def _use_posix_locks(image: bytearray) -> int:
