@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 import virtual_time
 from guests_fixtures import PYTHON_GUESTS
-from interrupted_functions import function_node
+from interrupted_functions import function_node, without_tape
 from memory_cluster import WAIT_SECONDS
 from waiting import until
 from web_server import WebServer
@@ -47,6 +47,12 @@ def trip(before="pass", booked="'book'", waiting="await app.gate()", cleanup="pa
 
 def actions(app):
     return [each.split()[0] for each in app.calls]
+
+
+@pytest.fixture(autouse=True, params=["tape", pytest.param("no tape", marks=pytest.mark.nightly)])
+def _interpreter(request, monkeypatch):
+    if request.param == "no tape":
+        without_tape(monkeypatch)
 
 
 @pytest.fixture
@@ -113,7 +119,7 @@ async def test_turn_that_catches_up_sends_no_request_but_its_cleanup_does(
         cleanup = f"{CLIENT}; {BLOCKING_REQUEST.format('/refund')}"
         source = trip(before=before, waiting=request_code.format("/pay"), cleanup=cleanup)
         await rig.start(source, web.port, network=True, isolation=isolation)
-        await rig.reached(lambda: web.asked and web.asked[-1].target == "/pay")
+        await rig.reached(lambda: any(each.target == "/pay" for each in web.asked))
         await rig.interrupt(cancel=True)
         result = await rig.functions.wait("f")
         assert (result.reason, actions(rig.app)) == (Killed(), ["book", "undo"]), result
@@ -122,7 +128,8 @@ async def test_turn_that_catches_up_sends_no_request_but_its_cleanup_does(
 
 
 @pytest.mark.slow
-async def test_result_says_if_the_cleanup_could_not_reach_a_completed_call(rig):
+async def test_result_says_if_the_cleanup_could_not_reach_a_completed_call(rig, monkeypatch):
+    without_tape(monkeypatch)
     await rig.start(trip(booked="f'book {uuid.uuid4()}'"))
     await rig.interrupt_at_gate(cancel=True)
     assert "the cleanup ran without 1 completed calls" in (await rig.functions.wait("f")).stderr

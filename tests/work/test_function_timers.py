@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from interrupted_functions import function_node
+from interrupted_functions import function_node, without_tape
 from memory_cluster import WAIT_SECONDS
 from waiting import until
 
@@ -146,7 +146,8 @@ async def test_deadline_that_passes_during_an_outage_waits_for_the_stored_replie
 
 @pytest.mark.parametrize("ending", ["pass", "await expect()"])
 @pytest.mark.slow
-async def test_other_calls_of_a_repeated_turn_are_reported_in_stderr(rig, ending):
+async def test_other_calls_of_a_repeated_turn_are_reported_in_stderr(rig, ending, monkeypatch):
+    without_tape(monkeypatch)
     await rig.start(f"async def f(): import uuid; await app.do(uuid.uuid4().hex); await app.gate(); {ending}")
     await rig.interrupt_at_gate()
     if ending != "pass":
@@ -155,11 +156,12 @@ async def test_other_calls_of_a_repeated_turn_are_reported_in_stderr(rig, ending
     stderr = (await rig.functions.wait("f")).stderr
     [warning] = await rig.warnings()
     assert stderr == f"warning: {warning}\n"
-    assert "before acting on a timeout" in warning
+    assert "before acting on an input that is not recorded" in warning
 
 
 @pytest.mark.slow
 async def test_stored_reply_that_loses_to_a_timeout_counts_as_skipped(rig, monkeypatch):
+    without_tape(monkeypatch)
     monkeypatch.setattr("wetware.work.node.reply_order.ORDER_TIMEOUT_SECONDS", WAIT_SECONDS)
     await rig.node.cap_store.set("cluster/is_repeated", lambda _random: bool(rig.app.gates[""]))
     source = """

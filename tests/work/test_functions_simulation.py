@@ -77,6 +77,9 @@ class Session:
     async def __aexit__(self, *_error):
         pass
 
+    async def prepare(self, _source):
+        pass
+
     async def run(self, source, *, values=None, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         values = values or {}

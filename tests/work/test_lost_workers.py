@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
+from interrupted_functions import without_tape
 from memory_cluster import WAIT_SECONDS
 
 import wetware
@@ -71,6 +72,7 @@ class Exposed:
 
 
 async def test_function_is_repeated_until_it_has_used_its_attempts(node, killer, monkeypatch):
+    without_tape(monkeypatch)
     monkeypatch.setattr("wetware.work.node.call_journal.MAX_JOURNAL_ENTRIES", 0)  # each attempt calls again
     monkeypatch.setattr(function_turn, "MAX_ATTEMPTS_PER_TURN", 3)
     killer.victims = ["worker", "fork server"]

@@ -85,6 +85,9 @@ class Session:
     async def kill(self, _reason):
         pass
 
+    async def prepare(self, _source):
+        pass
+
     async def import_built_ins(self, _names):
         pass
 

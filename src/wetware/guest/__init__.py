@@ -1,7 +1,7 @@
 """The SDK that runs inside a guest: `from wetware.guest import connect, granted`.
 
 `session.py` is the SDK's entry point, with `process.py` and `cluster.py` for children, `job.py` for jobs, and
-`functions.py`, `call_retries.py`, `missed_events.py` and `wait_deadlines.py` for durable functions.
+`functions.py`, `call_retries.py`, `missed_events.py`, `wait_deadlines.py` and `tape/` for durable functions.
 `loop.py` is the event loop, and `link.py` the RPC connection, whose first call is `Terminal.login`.
 `host_objects.py` calls granted functions, and `blocking_calls.py` does without the loop.
 `actor_program.py` is the

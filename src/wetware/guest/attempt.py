@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
     from contextlib import AbstractContextManager
 
-__all__ = ["IS_WATCHED", "finish", "note_failure", "noting_call", "passing_on_handled_error"]
-__all__ += ["repeat_withheld", "watch"]
+__all__ = ["IS_WATCHED", "chain_of", "finish", "handled_errors", "note_failure", "noting_call"]
+__all__ += ["passing_on_handled_error", "repeat_withheld", "watch"]
 
 IS_WATCHED: Final = [False]
 _FIRST_PAUSE_SECONDS: Final = 0.01
@@ -91,7 +91,7 @@ def passing_on_handled_error() -> AbstractContextManager[object]:
     return _INHERITED.set(sys.exception() or _INHERITED.get())
 
 
-def _chain(*errors: BaseException | None) -> Iterator[BaseException]:
+def chain_of(*errors: BaseException | None) -> Iterator[BaseException]:
     """Yield exceptions, and those that have led to them."""
     found: dict[int, BaseException] = {}
     unvisited = list(errors)
@@ -103,11 +103,16 @@ def _chain(*errors: BaseException | None) -> Iterator[BaseException]:
             yield error
 
 
+def handled_errors() -> Iterator[BaseException]:
+    """Yield the exceptions that the running task is handling, and those that have led to them."""
+    return chain_of(sys.exception(), _INHERITED.get())
+
+
 @contextmanager
 def noting_call(checksum: Callable[[], int], log: AbstractContextManager[object]) -> Iterator[None]:
     """Note the call that is made in this context, and mark its exception. Also enter its `log`."""
     handlers = _current[0].handlers
-    for error in _chain(sys.exception(), _INHERITED.get()):
+    for error in handled_errors():
         entry = handlers.pop(id(error), None) or (error, deque(maxlen=MAX_HANDLER_CALLS))
         entry[1].append(checksum())
         handlers[id(error)] = entry
@@ -124,10 +129,10 @@ def noting_call(checksum: Callable[[], int], log: AbstractContextManager[object]
 def note_failure(error: BaseException) -> None:
     """Note the exception that ends the job or the turn."""
     attempt = _current[0]
-    fatal = attempt.handlers.keys() & map(id, _chain(error)) if attempt.handlers else ()
+    fatal = attempt.handlers.keys() & map(id, chain_of(error)) if attempt.handlers else ()
     attempt.causes += [attempt.handlers.pop(each)[1] for each in fatal]
     attempt.failed_calls += [
-        vars(each)[_RAISING_CALL] for each in _chain(error) if _RAISING_CALL in vars(each)
+        vars(each)[_RAISING_CALL] for each in chain_of(error) if _RAISING_CALL in vars(each)
     ]
 
 

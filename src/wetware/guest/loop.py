@@ -59,6 +59,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     is_durable = False
     """Whether it runs a durable function."""
+    before_iteration: Callable[[], None] | None = None
+    """Gives a durable function its events (`tape/`). No task then waits within its own step."""
     _default_executor: Any  # private to asyncio
     _stopping: bool  # likewise
 
@@ -167,7 +169,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
         See invariant 4 in the module docstring.
         """
-        if self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
+        if self.before_iteration or self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
             return None
         step: Any = self._step
         task: Any = asyncio.current_task(self)
@@ -290,6 +292,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return bool(first.cancelled() or self._timer_cancelled_count > MAX_CANCELLED_TIMERS)
 
     def _run_once(self) -> None:
+        if self.before_iteration is not None:
+            self.before_iteration()
         timeout = self._seconds_until_timer()
         if self._debug or (timeout is not None and (timeout <= 0 or self._has_cancelled_timers())):
             super()._run_once()  # type: ignore[misc]  # private to asyncio

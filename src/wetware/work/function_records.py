@@ -19,7 +19,7 @@ from wetware.base.typed_values.envelope import opened
 from wetware.errors import LocalError
 from wetware.kv.client import item_from_message
 from wetware.kv.core.transaction import MAX_TRANSACTION_BYTES, MAX_TRANSACTION_KEYS
-from wetware.process.reasons import Killed
+from wetware.process.reasons import Exited, Killed
 from wetware.work.core.call_journal import CompletedCall, JournalEntry, journal_prefix
 from wetware.work.core.function_history import FunctionEvent, History, Origin, arguments_digest
 from wetware.work.core.functions import (
@@ -28,6 +28,7 @@ from wetware.work.core.functions import (
     CANCEL_PREFIX,
     DEFINITION_PREFIX,
     DIGEST_PREFIX,
+    EARLY_ANSWER_PREFIX,
     FAILED_PREFIX,
     FUNCTION_PREFIX,
     HISTORY_PREFIX,
@@ -35,6 +36,8 @@ from wetware.work.core.functions import (
     REGISTERED_FUNCTION_PREFIX,
     RESULT_PREFIX,
     STATE_PREFIX,
+    UNDONE_KEY,
+    Compensation,
     Function,
     FunctionDefinition,
     FunctionOutcome,
@@ -182,7 +185,7 @@ class StoredFunction:
         stored = self.definition
         return stored is None or arguments_digest(stored.arguments) == start.arguments
 
-    def why_not_retriable(self) -> str:
+    async def why_not_retriable(self, store: Store, *, force: bool = False) -> str:
         """Return why `retry` cannot continue the function, and the remedy; or "" if it can."""
         if (task := self.task) is not None:
             state = f"it is {'running' if task.holder else 'waiting'}, and has not failed"
@@ -198,9 +201,26 @@ class StoredFunction:
                 state = f"it {result.reason}"
             elif FAILED_PREFIX not in self.items:
                 state = "its state was not kept"
-            else:
+            elif force or not isinstance(result.reason, Exited):
                 return ""
+            else:
+                return await self._what_it_may_have_undone(store)
         return f"{state}: use `restart` to run it from the beginning"
+
+    async def _what_it_may_have_undone(self, store: Store) -> str:
+        """Return why the repeated calls of a function that has raised could be dropped as duplicates."""
+        instance = Function.read(self.items[FAILED_PREFIX].value).instance_id
+        item = await store.get(f"{EARLY_ANSWER_PREFIX}{self.name}/{instance}/{UNDONE_KEY}")
+        found = Compensation.read(item.value) if item else None
+        if found is None or found.ended != self.history.ended:
+            problem = "nothing says whether it has undone earlier calls before it failed"
+        elif found.call:
+            problem = (
+                f"it called {found.call:.100} while it handled its error, which may have undone earlier calls"
+            )
+        else:
+            return ""
+        return f"{problem}: use `restart` to run it from the beginning, or `force` if nothing was undone"
 
     async def registered_code(self, store: Store) -> tuple[FunctionDefinition, Origin] | None:
         """Return the registered version of its code, if any.
@@ -224,7 +244,7 @@ class StoredFunction:
         try:
             given, origin, history, task = self.definition, self.origin, self.history, self.task
             latest = await self.registered_code(store)
-            can_retry, missing = not self.why_not_retriable(), "" if given else _NOT_KEPT
+            can_retry, missing = not await self.why_not_retriable(store), "" if given else _NOT_KEPT
         except LocalError as error:  # its state and its result may still be readable
             given, origin, history, task, latest = None, Origin(), History(), None, None
             can_retry, missing = False, str(error)
@@ -250,7 +270,7 @@ class StoredFunction:
         async for item in store.items(journal_prefix(self.name, task)):
             entry = JournalEntry.of(item, created=created, turns=range(task.turn, task.turn + 1))
             if entry is not None and entry.is_completed_call:
-                found.append((item.version, CompletedCall(entry.at, entry.call, entry.raised)))
+                found.append((item.version, CompletedCall(entry.at, entry.label, entry.raised)))
         return [call for _, call in sorted(found)]
 
     async def start_successor(
@@ -340,11 +360,11 @@ async def _read_existing(store: Store, name: str) -> StoredFunction:
     return stored
 
 
-async def retry_function(store: Store, name: str, now: float) -> None:
+async def retry_function(store: Store, name: str, now: float, *, force: bool = False) -> None:
     """Put a failed function back as if its last turn had been interrupted. `now` identifies the request."""
     event = FunctionEvent(now, "retried")
     while event not in (history := (stored := await _read_existing(store, name)).history).events:
-        if problem := stored.why_not_retriable():
+        if problem := await stored.why_not_retriable(store, force=force):
             raise LocalError(f"cannot retry the function {name!r}: {problem}")
         task = Function.read(stored.items[FAILED_PREFIX].value).as_retried(time.time() - history.ended)
         put = {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from wetware.cli.exit_codes import ExitCode
@@ -65,12 +66,17 @@ async def rerun_functions(
     return RerunFunctions(notes, refused, missing)
 
 
-async def retry_functions(client: ClusterClient, names: Sequence[str]) -> RerunFunctions:
+async def retry_functions(
+    client: ClusterClient, names: Sequence[str], *, force: bool = False
+) -> RerunFunctions:
     """Retry the named functions, or else all that have failed and can be retried."""
     functions = client.functions
     if not names:
         failed = [each.name async for each in functions.states() if each.state == "failed"]
         names = [name for name in failed if (details := await functions.details(name)) and details.can_retry]
     return await rerun_functions(
-        client, names, functions.retry, "continues from its saved state, with code {code}"
+        client,
+        names,
+        partial(functions.retry, force=force),
+        "continues from its saved state, with code {code}",
     )

@@ -39,11 +39,16 @@ def waitstatus_to_exitcode(status: int) -> int:
     return -(status & _SIGNAL_MASK) or status >> 8 & 0xFF
 
 
-def collect_exit_codes() -> None:
-    """Store the exit codes of ended children in their `Popen` objects: a resumed session has no children."""
+def collect_exit_codes() -> bool:
+    """Store the exit codes of ended children in their `Popen` objects: a resumed session has no children.
+
+    Return whether any child is still running.
+    """
+    is_running = False
     for each in gc.get_objects() if signals.CONNECTED else ():
         if issubclass(type(each), _POPEN) and getattr(each, "_child_created", False):
-            each.poll()
+            is_running |= each.poll() is None
+    return is_running
 
 
 class ChildWatcher:

@@ -21,11 +21,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import threading
 from collections import OrderedDict
 from functools import partial
 from ipaddress import IPv4Address, IPv4Network
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from wetware.base.guest_protocol.function_protocol import MUST_CANCEL_NAME
 from wetware.base.guest_protocol.idle_connections import IDLE_SUFFIX, HttpOrigin, idle_query
@@ -70,6 +71,16 @@ SILENCE_SECONDS: Final = 0.5
 """How long a guest is silent on a port with secret headers, before a server that may greet is dialled."""
 LINGER_SECONDS: Final = 30.0
 """How long to keep sending buffered data after a socket is closed."""
+
+
+class RequestJournal(Protocol):
+    """What a durable function's turn must see of its sockets (`work/node/journaled_http.py`)."""
+
+    def requester(self, http: Requester, place: str, is_closed: Callable[[], bool]) -> Requester:
+        """Return the requester for one request. `place` numbers its connection, and the request on that."""
+
+    async def on_tcp(self) -> None:
+        """Note the use of TCP, before the process learns of its outcome."""
 
 
 class _HttpPort(NamedTuple):
@@ -120,6 +131,7 @@ class _GuestSocket:
         "_linger",
         "_lock",
         "_network",
+        "_number",
         "_task",
         "_waker",
         "all_sent",
@@ -130,6 +142,7 @@ class _GuestSocket:
 
     def __init__(self, network: GuestNetwork) -> None:
         self._network = network
+        self._number = next(network.socket_numbers)
         self._lock = threading.Lock()
         self._waker: Waker | None = None
         self._task: asyncio.Task[None] | None = None
@@ -221,7 +234,17 @@ class _GuestSocket:
         assert network.http is not None, "the caller has checked"
         self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
         http = network.tls_work.charged(network.http)
-        await serve(stream, http, host, port, network.count_request, network.tls_requests)
+        requests = itertools.count()
+
+        def on_request() -> Requester | None:
+            network.count_request()
+            if network.journal is None:
+                return None
+            return network.journal.requester(
+                http, f"{self._number}.{next(requests)}", lambda: self.closed_by_guest
+            )
+
+        await serve(stream, http, host, port, on_request, network.tls_requests)
 
     async def run_http_exchange(self) -> None:
         """Send one wasi:http request. Over the TCP grant, `https` would be plain text."""
@@ -311,6 +334,8 @@ class GuestNetwork:
         tls_work: runs and charges TLS for the process.
         on_traffic: called with the size of each transfer (`host/buffer_charge.py`).
         must_cancel: answers a durable function's lookup of `MUST_CANCEL_NAME`.
+        journal: stores a durable function's responses.
+        socket_numbers: numbers the sockets, in the order in which the process has connected them.
     """
 
     __slots__ = (
@@ -322,10 +347,12 @@ class GuestNetwork:
         "_usages",
         "_waker",
         "http",
+        "journal",
         "loop",
         "must_cancel",
         "on_traffic",
         "open",
+        "socket_numbers",
         "streams",
         "tcp",
         "tls_requests",
@@ -344,6 +371,8 @@ class GuestNetwork:
         self.tls_work = TlsWork()
         self.streams: dict[ChannelStream, tuple[str, int]] = {}
         self.must_cancel: Callable[[], bool] = bool
+        self.journal: RequestJournal | None = None
+        self.socket_numbers = itertools.count()
         self.on_traffic: Callable[[int], None] | None = None
         self.tcp = None if tcp is None else Dialer(hook_of(tcp))
         self._lock = threading.Lock()
@@ -476,6 +505,12 @@ class GuestNetwork:
 
         The code is `access-denied` if the capability is missing or refuses the connection.
         """
+        connection, problem = await self._dial(host, port)
+        if self.journal is not None and problem != ACCESS_DENIED_CODE:
+            await self.journal.on_tcp()
+        return connection, problem
+
+    async def _dial(self, host: str, port: int) -> tuple[Connection | None, str]:
         if self.tcp is None:
             return None, ACCESS_DENIED_CODE
         try:

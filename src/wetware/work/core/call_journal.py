@@ -2,12 +2,13 @@
 
     work/ACCOUNT/functions/reply/KEY/ID/CALL    a `JournalEntry`, a newline, and the `Reply` if it is small
 
-`CALL` is the name of a `CountedCall` (`call_keys.py`). Invariants:
+`CALL` is the name of a `CountedCall` (`call_keys.py`). Names with dots are those of HTTP responses and of the
+tape's chunks (`node/journaled_http.py`, `node/function_tape.py`). Invariants:
 
 1. An entry belongs to one execution, and to the turn that wrote it or a later one that continues its keys.
    It is void once a saved state has passed its call, although it is deleted only afterwards.
 2. An entry that is older than the function's record is void. `retry` creates that record again, so a retried
-   function calls again, even if the failure could not delete the journal.
+   function calls again, even if the failure could not delete the journal. Only its tape is still read.
 3. The account can write these records, so a damaged one counts as missing.
 
 Tests: `tests/work/test_call_journal.py`, `tests/work/test_functions_simulation.py`.
@@ -29,9 +30,10 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
     from wetware.work.core.functions import Function
 
-__all__ = ["MAX_LABEL_LENGTH", "CompletedCall", "JournalEntry", "Reply", "journal_prefix"]
+__all__ = ["HTTP_MARK", "MAX_LABEL_LENGTH", "CompletedCall", "JournalEntry", "Reply", "journal_prefix"]
 
 MAX_LABEL_LENGTH: Final = 100
+HTTP_MARK: Final = "http"
 _MAX_HEADER_BYTES: Final = 4096
 _LATEST_TIME: Final = 1e11
 _REPLY_HEAD: Final = struct.Struct(">bIII")
@@ -93,7 +95,8 @@ class JournalEntry(Record):
     """What the journal says about a call, apart from the values in its reply.
 
     Attributes:
-        call, raised, at: see `CompletedCall`.
+        call: the `label`, and after a tab any `mark`. A node of 0.5.0 would delete an entry with a new field.
+        raised, at: see `CompletedCall`.
         turn: the number of the turn that made the call.
         blob: the CID of the blob that has the `Reply`, if that is large.
         abandoned_after: if the function stopped waiting for the reply, as after a timeout, the seconds for
@@ -123,6 +126,16 @@ class JournalEntry(Record):
         return None
 
     @property
+    def label(self) -> str:
+        """The call's name in the history."""
+        return self.call.partition("\t")[0]
+
+    @property
+    def mark(self) -> str:
+        """The guest's name for a call that the tape orders, or `HTTP_MARK`; empty if the node orders it."""
+        return self.call.partition("\t")[2]
+
+    @property
     def is_completed_call(self) -> bool:
         """False for a call without a reply, and for a mark that is not a call."""
-        return bool(self.call) and not self.abandoned_after
+        return bool(self.label) and not self.abandoned_after

@@ -104,11 +104,13 @@ class CallKeys:
     def __init__(self, identity: RecordKey, turn: int, stored: bytes | None, interrupted: float) -> None:
         self._identity, self._turn, self._seconds = identity, turn, interrupted
         self._counts = Counter[bytes]()
+        self._carried: dict[bytes, int] = {}
         with ignoring_damage(struct.error):  # the account can write the record
             found = CarriedKeys.read(stored) if stored else None
             if found is not None and 0 <= found.step < turn and 0 < found.seconds < 1e11:
                 counts = found.counts[: MAX_CARRIED_CALLS * _COUNT.size]
-                self._counts.update(dict(_COUNT.iter_unpack(counts)))
+                self._carried = dict(_COUNT.iter_unpack(counts))
+                self._counts.update(self._carried)
                 self._turn, self._seconds = found.step, max(found.seconds, interrupted)
 
     @classmethod
@@ -136,14 +138,16 @@ class CallKeys:
             return self._counts[bytes.fromhex(call)] > int(repeated)
         return False
 
-    def next_call(self, name: str, method: str, arguments: bytes) -> CountedCall:
-        """Like `next_key`, for a call that passes a journal."""
+    def next_call(self, name: str, method: str, arguments: bytes, earlier: int | None = None) -> CountedCall:
+        """Like `next_key`, for a call that passes a journal. A guest may have counted the `earlier` ones."""
         first = idempotency_key_of(self._identity, self._turn, name, method, arguments, 0)
         call = bytes.fromhex(first)[:8]
-        if call not in self._counts and len(self._counts) >= MAX_COUNTED_CALLS:
+        is_counted = call in self._counts or len(self._counts) < MAX_COUNTED_CALLS
+        if earlier is None and not is_counted:
             call = b""
-        repeated = self._counts[call]
-        self._counts[call] += 1
+        repeated = self._counts[call] if earlier is None else self._carried.get(call, 0) + earlier
+        if is_counted or earlier is None:
+            self._counts[call] = max(self._counts[call], repeated + 1)
         key = first
         if repeated:
             key = idempotency_key_of(self._identity, self._turn, name, method, arguments, repeated)

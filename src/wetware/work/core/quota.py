@@ -107,11 +107,16 @@ class WorkQuota:
                 allowed=usage.quota,
             )
 
+    def space_for_journals(self, account: str) -> int | None:
+        """Return how many more bytes `reserve_for_journal` accepts; None without a quota."""
+        usage = self._account_usage(account)
+        return None if usage.quota is None else usage.quota * 3 // 4 - usage.total
+
     def reserve_for_journal(self, place: RecordKey, value: bytes) -> None:
         """Count a journal entry before it is written, or a burst of them would pass before any is seen.
 
-        Raises `LimitError` beyond three quarters of the quota: a function can do without its journal, but the
-        account's other writes would fail.
+        Raises `LimitError` beyond three quarters of the quota: a function can be saved to free its journal,
+        but the account's other writes would fail.
         """
         usage = self._account_usage(place.account)
         if (

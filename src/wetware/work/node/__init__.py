@@ -8,8 +8,9 @@
   checks it, and `rollout.py` updates them. `run_record.py` records a ready replica's address under the node's
   lease, outside the account's records. `actor_replicas.py` lets durable actors use a replica as their host.
 - `function_runner.py` runs durable functions, one `function_turn.py` at a time. `call_journal.py` stores the
-  replies of a turn, `reply_order.py` orders them for a repeated one, and `function_cancellation.py` times the
-  cleanup.
+  replies of a turn, with `journaled_http.py` for HTTP and `function_tape.py` for its other inputs.
+  `function_cancellation.py` times the cleanup. For a turn without a tape, it also catches up, and
+  `reply_order.py` orders the replies.
 - `turn_children.py` has the functions that a turn starts, and `inherited_answers.py` gives a successor the
   answers that its predecessor has left.
 - `timer_runners.py` adds scheduled jobs, and deletes expired results.

@@ -7,6 +7,7 @@ from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
+from wetware.base.guest_protocol.function_protocol import split_number
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.calls import take_shape
 from wetware.base.values import plain_data
@@ -53,28 +54,33 @@ class CallNumbers:
         self._account = account
         self._journal = journal
         self._variable = variable
+        if journal is not None:
+            journal.names[variable] = name
 
     async def call(
         self,
         method: str,
         arguments: bytes,
-        token: str,
+        number: str,
         send: Callable[[str], Awaitable[ReplyFields]],
         *,
         has_handles: bool = False,
     ) -> ReplyFields:
-        """Call `send` with a call's key, unless the journal has its reply. For `token`, see `CallKeys`."""
+        """Call `send` with a call's key, unless the journal has its reply. `number` is the guest's."""
         digest = blake2b(arguments, digest_size=16).digest()
         if self._account and len(arguments) <= MAX_ARGUMENT_BYTES:
             with suppress(WetwareError, ValueError, RecursionError):  # the callee reports invalid arguments
                 digest = await in_steps(_hashing_arguments(arguments), len(arguments), None, self._account)
         if self._journal is None:
             return await send(self._number(self._name, method, digest))
-        counted = self._journal.keys.next_call(self._name, method, digest)
+        mark, earlier, token = split_number(number)
+        counted = self._journal.keys.next_call(self._name, method, digest, earlier)
         # Each attempt of a `retrying` call has its own reply, but not its own key.
         key = self._journal.keys.key_for_retries(self._name, method, digest, token) if token else counted.key
         label = call_label(self._variable, method)
-        return await self._journal.call(counted.name, label, partial(send, key), has_handles=has_handles)
+        return await self._journal.call(
+            counted.name, label, partial(send, key), has_handles=has_handles, mark=mark
+        )
 
 
 def call_label(variable: str, method: str) -> str:

@@ -1,7 +1,8 @@
 """Decides when a cancelled function gets its `CancelledError`, and how long it may then clean up.
 
 The effects of an interrupted turn are not in the saved state, so a function that was cancelled there would
-not undo them. It first *catches up*: it repeats the turn from its journal. Invariants:
+not undo them. With a tape, the guest holds the cancellation until its replay has ended. Without one, as in
+an interpreter of 0.5.0, it first *catches up*: it repeats the turn from its journal. Invariants:
 
 1. While it catches up, its new calls and requests are held, and those are never sent.
 2. It has caught up at the first of them, or once no stored reply is left for it to reach.
@@ -108,10 +109,10 @@ class Cancellation:
             return self._journal.is_behind
         return self.is_repeated_turn and not self._journal.was_cancelled_at_start
 
-    def start_catching_up(self) -> None:
-        """Hold all new calls and requests."""
+    def start_catching_up(self, *, holds_calls: bool = True) -> None:
+        """Start the time for catching up, and hold all new calls and requests unless the guest does."""
         self.phase = Phase.CATCHING_UP
-        self._journal.holds_new_calls = True
+        self._journal.holds_new_calls = holds_calls
         seconds = min(self._interrupted_seconds or math.inf, MAX_CLEANUP_WAIT_SECONDS)
         self._phase_ends = self._loop.time() + seconds
 

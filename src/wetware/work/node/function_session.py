@@ -69,10 +69,11 @@ class Session:
         await self.prepare(f"from wetware.guest.functions import {', '.join(names)}")
         self._count = 0
 
-    async def prepare(self, source: str) -> None:
+    async def prepare(self, source: str) -> Result:
         """Run a snippet that runs none of the function's code, and takes no number from those that do."""
-        await self.run(source, timeout=PRACTICALLY_INFINITE_SECONDS)
+        result = await self.run(source, timeout=PRACTICALLY_INFINITE_SECONDS)
         self._count -= 1
+        return result
 
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session, and protect it from eviction until a record in the key-value store refers to it.

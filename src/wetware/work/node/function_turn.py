@@ -22,6 +22,8 @@ from wetware.base.guest_protocol.function_protocol import (
     KEEPS_RETRY_KEYS,
     NEXT_REPLY_TIME,
     POLL_TIME,
+    TAPE_STATUS,
+    UNDONE_BY,
 )
 from wetware.base.steps import in_steps
 from wetware.base.typed_values.envelope import opened
@@ -36,6 +38,7 @@ from wetware.sandbox.result_values import plain_field
 from wetware.services.outbound.grants import NETWORK_GRANT_NAMES
 from wetware.spawn.options import Kind, Options, Role, changed, with_role
 from wetware.wasm.limits import Limits
+from wetware.work.core.call_journal import MAX_LABEL_LENGTH
 from wetware.work.core.call_keys import interrupted_seconds
 from wetware.work.core.function_history import Origin
 from wetware.work.core.functions import (
@@ -54,9 +57,11 @@ from wetware.work.node.attempts import (
 )
 from wetware.work.node.function_cancellation import CATCH_UP_SNIPPET, Cancellation, Phase
 from wetware.work.node.function_session import PRACTICALLY_INFINITE_SECONDS, SLEEP_MARKER, Session
+from wetware.work.node.function_tape import FunctionTape
 from wetware.work.node.function_tracebacks import with_user_frames
 from wetware.work.node.function_turn_records import TurnRecords
 from wetware.work.node.function_volumes import bind_function
+from wetware.work.node.journaled_http import JournaledHttp
 from wetware.work.node.names import probe_capacity, resolve_spec
 from wetware.work.node.repeatable_calls import function_claim
 from wetware.work.node.verified_answers import read_verified_answer
@@ -66,6 +71,8 @@ from wetware.work.stored_values import for_function, for_program
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from wetware.capnp.client import Client
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
@@ -87,6 +94,7 @@ FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 60.0
 # These snippets bind no global names, which belong to the user. They also work in sessions of older nodes.
 _GUEST_MODULE: Final = "__import__('wetware.guest.functions').guest.functions"
+START_TAPE_SNIPPET: Final = f"{_GUEST_MODULE}.__dict__.get('start_tape', (lambda: None))()"
 BEGIN_SNIPPET: Final = (
     f"{{source}}\nawait {_GUEST_MODULE}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, "
     f"{REPORT_INTERVAL_SECONDS})"
@@ -98,6 +106,10 @@ LAST_WAIT_SNIPPET: Final = f"{_GUEST_MODULE}._mine()._count"
 _PASSED_WITHOUT_SAVING: Final = "an interrupted attempt at this turn could not be saved here either"
 
 _log: Final = logging.getLogger("wetware.jobs")
+
+
+class _JournalError(Exception):
+    """The journal has found that the function must fail."""
 
 
 class FunctionTurn(TurnRecords):
@@ -144,6 +156,9 @@ class FunctionTurn(TurnRecords):
             except TimeoutError:  # it has outlived the grace period of its cancellation
                 self._note_cut_off()
                 await self.end(Killed())
+            except _JournalError as error:
+                self._note(str(error))
+                await self.end(Trapped(str(error)))
             except ClosedError as error:  # its process has ended between two snippets
                 await self._end_or_hand_over(python.ended or Trapped(str(error)))
 
@@ -184,6 +199,43 @@ class FunctionTurn(TurnRecords):
     def _options(self) -> Options:
         return read_stored_spec(self._definition.spec, Kind.FUNCTION)
 
+    @cached_property
+    def _tape(self) -> FunctionTape:
+        return FunctionTape(
+            self.journal, self._runner.secrets, str(self._identity), self._is_cancelled_by_tape
+        )
+
+    async def _start_tape(self, python: Session) -> None:
+        """Let the guest record and replay its inputs. An interpreter of 0.5.0 or earlier cannot."""
+        dirs = cast("Mapping[str, object]", self._options.dirs or {})
+        self._tape.volumes = [path for path, given in dirs.items() if not isinstance(given, dict)]
+        # The connection must open on the function's loop. A resumed function has one, which must not run yet.
+        opening = "" if self._state.cid else "await __import__('asyncio').sleep(0)\n"
+        result = await python.prepare(opening + START_TAPE_SNIPPET)
+        if not self.journal.has_tape:
+            return
+        if not result.ok and python.ended is None:
+            raise _JournalError(f"the turn's recorded inputs cannot be read: {result.stderr[-200:]}")
+        if not self._tape.was_stopped:  # the tape has these timers
+            self._earlier_unsaved_timers = 0
+        if (network := cast("GuestNetwork | None", self._spawner.process.fiber.network)) is not None:
+            network.journal = JournaledHttp(self.journal, self._tape, self._task.turn)
+
+    @property
+    def _cancels_by_tape(self) -> bool:
+        return self.journal.has_tape and not self._tape.was_stopped
+
+    async def _is_cancelled_by_tape(self) -> bool:
+        """Return whether the guest must deliver a cancellation, and start the time that it has for that."""
+        if not (self._cancels_by_tape and self._must_end()):
+            return False
+        if self._cancellation.phase is Phase.RUNNING:
+            await self._children.cancel()
+            self._cancellation.start_catching_up(holds_calls=False)
+        if self._cancellation.phase is Phase.CATCHING_UP and self._tape.replay_ended.is_set():
+            self._cancellation.start_cleanup()
+        return True
+
     async def _resolve_session_and_spec(self) -> tuple[AccountSession, Options]:
         """Return the account's session and the options of the function's interpreter."""
         place, runner = self._place, self._runner
@@ -206,6 +258,7 @@ class FunctionTurn(TurnRecords):
             journal=self.journal,
             claim=claim,
             children=self._children,
+            tape=self._tape,
         )
         if given.network and self._cancellation.is_repeated_turn:
             held = dict(spec.capabilities or {})
@@ -255,6 +308,7 @@ class FunctionTurn(TurnRecords):
 
     async def _run_until_suspended(self, python: Session) -> None:
         """Run the function until it is suspended or has ended."""
+        await self._start_tape(python)
         self._next_reply_time = self.journal.next_reply_time
         # A turn that makes other calls never reaches its stored replies, and still needs its timeouts.
         self._holds_timers_until = asyncio.get_running_loop().time() + interrupted_seconds(self._runs)
@@ -269,6 +323,8 @@ class FunctionTurn(TurnRecords):
                 await self._end_or_hand_over(result.reason, replaced(result, value=None))
                 return
             if sent.get("done"):
+                if isinstance(call := sent.get(UNDONE_BY), str) or self.journal.is_empty:
+                    self._undone_by = call[:MAX_LABEL_LENGTH] if isinstance(call, str) else ""
                 last = await self._run_snippet(python, RESULT_SNIPPET, {})
                 self._note_calls_without_cleanup()
                 cancelled = self._cancellation.phase is Phase.CLEANING_UP and "CancelledError" in last.stderr
@@ -321,7 +377,11 @@ class FunctionTurn(TurnRecords):
     async def _catch_up_if_cancelled(self, python: Session, *, has_run: bool) -> None:
         """Let a cancelled function catch up, if it is behind an interrupted attempt."""
         cancellation = self._cancellation
-        if cancellation.phase is not Phase.RUNNING or not self._must_end():
+        if (
+            await self._is_cancelled_by_tape()
+            or cancellation.phase is not Phase.RUNNING
+            or not self._must_end()
+        ):
             return
         if not cancellation.must_catch_up(has_run=has_run):
             return
@@ -342,6 +402,8 @@ class FunctionTurn(TurnRecords):
         if cancellation.phase is Phase.CLEANING_UP:
             if report.is_checkpoint:
                 self._checkpoint_problem = "it was cancelled, and cleanup is never saved"
+        elif self._cancels_by_tape:
+            return
         # An earlier attempt can only have passed this checkpoint if it has failed there.
         elif report.is_checkpoint and self.journal.is_behind:
             self._checkpoint_problem = _PASSED_WITHOUT_SAVING
@@ -375,7 +437,10 @@ class FunctionTurn(TurnRecords):
         """
         answers: dict[str, object] = {KEEPS_RETRY_KEYS: True}
         await self._catch_up_if_cancelled(python, has_run=task is not None)
-        if self._cancellation.phase in (Phase.RUNNING, Phase.CAUGHT_UP) and self._must_end():
+        if self.journal.has_tape:
+            answers[TAPE_STATUS] = await self._tape.status()
+        is_due = self._cancellation.phase in (Phase.RUNNING, Phase.CAUGHT_UP) and self._must_end()
+        if is_due and not self._cancels_by_tape:
             await self._children.cancel()
             self._cancellation.start_cleanup()
             if task is None:
@@ -422,7 +487,10 @@ class FunctionTurn(TurnRecords):
         stopping = asyncio.ensure_future(self._runner.stopping.wait())
         wait = partial(asyncio.wait, timeout=2 * REPORT_INTERVAL_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         try:
-            while running not in (await wait([running, stopping]))[0]:
+            events: list[asyncio.Future[Any]] = [running, stopping, self.journal.failure]
+            while running not in (await wait(events))[0]:
+                if self.journal.failure.done():
+                    break
                 if stopping.done():
                     await python.kill(Shutdown())
                     break
@@ -444,7 +512,11 @@ class FunctionTurn(TurnRecords):
                     asks, self._task.approvals, lines, stays, warnings=self._task.warnings
                 )
                 await self._store_why_cannot_suspend(replace(report, deadlines=self._deadlines.at))
+            if self.journal.failure.done():
+                await python.kill(Killed())
             await self._add_usage(await running)
+            if self.journal.failure.done():
+                raise _JournalError(self.journal.failure.result())
             return running.result()
         finally:
             stopping.cancel()

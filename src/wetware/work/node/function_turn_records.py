@@ -34,8 +34,10 @@ from wetware.work.core.functions import (
     PREDECESSOR_KEY,
     RESULT_PREFIX,
     STATE_PREFIX,
+    UNDONE_KEY,
     UNSAVED_TIMERS_PREFIX,
     Answerer,
+    Compensation,
     Function,
     FunctionDefinition,
     FunctionOutcome,
@@ -109,6 +111,7 @@ class TurnRecords:
         self._identity = place._replace(key=task.answer_address_prefix(place.key))
         self._keys = CallKeys(self._identity, task.turn, None, 0.0)
         self._children = TurnChildren(self._claimer, place, self._fence)
+        self._undone_by: str | None = None  # see `Compensation.call`; None if that is unknown
         self._delivered: set[int] = set()  # the numbers of the answers that this attempt has received
         self.journal = CallJournal(runner, place, task, self._fence, self._store_warning)
 
@@ -169,7 +172,7 @@ class TurnRecords:
             problem = f"sent a call that it had given up before ({resent[0].call:.30})"
         else:
             return []
-        remedy = "use `await checkpoint()` before acting on a timeout, the clock or a random value"
+        remedy = "use `await checkpoint()` before acting on an input that is not recorded"
         return [FunctionEvent(time.time(), "warning", f"the repeated turn {problem}: {remedy}")]
 
     def _unused_replies_output(self) -> bytes:
@@ -465,6 +468,9 @@ class TurnRecords:
         kept = {self._history_key: history.content()}
         if may_retry := not (is_final or read_result("", 0, content).ok):
             kept[place.sibling(FAILED_PREFIX)] = self._task.content()
+            if self._undone_by is not None:
+                key = self._answer_key(UNDONE_KEY, early=True)
+                kept[key] = Compensation(history.ended, self._undone_by).content()
         dropped = [] if may_retry else [place.sibling(STATE_PREFIX), place.sibling(FAILED_PREFIX)]
         try:
             written = await self._claimer.write_records(

@@ -83,7 +83,9 @@ async def run_claimer(
         ),
         ScheduleRunner,
         ExpiryRunner,
-        partial(FunctionRunner, session=session_of, sessions=sessions, bindings=bindings),
+        partial(
+            FunctionRunner, session=session_of, sessions=sessions, bindings=bindings, secrets=accounts.secrets
+        ),
     ]
     claimer = Claimer(
         InternalRecords(service), str(me().peer), kinds, accounts.quota, admission, lease, check_placement

@@ -335,6 +335,14 @@ class SecretStore:
         else:
             self._rotated.set()  # the node that was faster may have used the old key
 
+    def seal(self, owner: str, seed: bytes) -> bytes:
+        """Protect the seed of a durable function's turn as the key of a secret is protected."""
+        return self._seal_envelope_key(Envelope(key=seed), f"seed {owner}").content()
+
+    def unseal(self, owner: str, sealed: bytes) -> bytes:
+        """Undo `seal`. Raises `SealError` or `LocalError`."""
+        return self._unseal_envelope_key(Envelope.read(sealed), f"seed {owner}").key
+
     def _seal_envelope_key(self, envelope: Envelope, purpose: str) -> Envelope:
         if self._ring is None:
             return envelope

@@ -1,0 +1,70 @@
+"""The tape of a durable function's turn, without a guest."""
+
+import pytest
+
+from wetware.base.guest_protocol.function_protocol import marked_number, split_number
+from wetware.guest.tape.core import REPLY, SEND, START, Entry, Reading, Tape
+
+SEED = b"s" * 32
+
+
+def at(nanoseconds):
+    return Reading(10**18 + nanoseconds, nanoseconds)
+
+
+def run(tape, clock, reply=b"paid"):
+    seen = [tape.draw(100), tape.read_clock(at(clock)), tape.draw(3)]
+    tape.note_call("a")
+    tape.add(Entry(REPLY, "a"), reply, is_implied=True)
+    return [*seen, tape.draw(16), tape.read_clock(at(clock + 1))]
+
+
+def test_replay_and_retry_get_the_same_values_and_then_the_real_clock():
+    first = Tape(SEED, [], {})
+    seen = run(first, 5)
+    entries = first.take_pending()
+    for again in Tape(SEED, entries, {}), Tape(SEED, [], {}, failed=entries):
+        assert run(again, 900) == seen
+        assert again.read_clock(at(1000)) == at(1000)
+
+
+def test_random_bytes_differ_after_any_other_input_or_seed():
+    runs = [run(Tape(SEED, [], {}), 5), run(Tape(SEED, [], {}), 6), run(Tape(SEED, [], {}), 5, b"refused")]
+    runs.append(run(Tape(b"t" * 32, [], {}), 5))
+    assert len({each[3] for each in runs}) == len(runs)
+    assert len(runs[0][0]) == 100
+
+
+def test_later_retry_keeps_the_readings_of_the_attempt_that_got_furthest():
+    first, second = Tape(SEED, [], {}), Tape(SEED, [], {})
+    seen = run(first, 5)
+    second.read_clock(at(5))
+    failed = [Entry(START), *first.take_pending(), Entry(START), *second.take_pending()]
+    assert run(Tape(SEED, [], {}, failed), 900) == seen
+
+
+def test_hour_of_polling_takes_few_entries_and_is_replayed_exactly():
+    tape, times = Tape(SEED, [], {}), range(1, 3600 * 10**9, 50 * 10**6)
+    seen = [tape.read_clock(at(each)) for each in times]
+    assert seen == sorted(seen)
+    assert seen[-1].monotonic > 0.99 * times[-1]
+    assert tape.pending_count < 1500
+    again = Tape(SEED, tape.take_pending(), {})
+    assert [again.read_clock(at(0)) for _ in times] == seen
+
+
+def test_only_a_lone_reply_needs_no_write_and_a_send_none_before_the_next_send():
+    tape = Tape(SEED, [], {})
+    tape.add(Entry(REPLY, "a"), is_implied=True)
+    assert not tape.is_needed_for("")
+    tape.add(Entry(SEND, "1", 10))
+    assert (tape.is_needed_for(""), tape.is_needed_for(SEND)) == (True, False)
+    tape.add(Entry("timer", "1"))
+    assert tape.is_needed_for(SEND)
+    assert len(tape.take_pending()) == 3
+
+
+@pytest.mark.parametrize("number", ["", "retry-1-0", "a" * 24 + ".1234567890 x", "../x.1 "])
+def test_number_without_a_valid_mark_is_only_a_token(number):
+    assert split_number(number) == ("", None, number)
+    assert split_number(marked_number("a" * 24 + ".7", number)) == ("a" * 24 + ".7", 7, number)

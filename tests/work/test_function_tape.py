@@ -1,0 +1,322 @@
+"""A repeated turn of a durable function gets the same inputs, and so takes the same path."""
+
+import asyncio
+import os
+
+import pytest
+from crashing_programs import PROGRAMS, Shop, check_programs
+from guests_fixtures import PYTHON_GUESTS
+from interrupted_functions import function_node
+from node_fleet import Fleet
+from waiting import until
+from web_server import WebServer, certificate
+
+import wetware
+from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
+from wetware.cluster.net.runtime_directory import RuntimeDirectory
+from wetware.errors import LocalError
+from wetware.work.node import call_journal, function_runner, function_tape, journaled_http
+from wetware.work.node.secret_store import Envelope
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
+NIGHTLY = pytest.mark.nightly
+
+
+@pytest.fixture
+async def rig(tmp_path):
+    async with function_node(tmp_path) as rig:
+        yield rig
+
+
+async def turns(rig):
+    return sum(each.kind == "turn" for each in (await rig.functions.details("f")).history)
+
+
+@pytest.mark.guarantee("stored-replies")
+async def test_ordinary_programs_have_each_effect_once_after_a_crash(tmp_path, monkeypatch):
+    monkeypatch.setattr(function_runner, "usable_cpus", lambda: len(PROGRAMS))
+    shop = Shop()
+    async with WebServer(shop._pages()) as web, function_node(tmp_path, shop, http=web.at) as rig:
+        await check_programs(rig.functions, shop, web.at, list(PROGRAMS), rig.interrupt, crashes=1)
+
+
+@NIGHTLY
+@pytest.mark.default_isolation
+async def test_ordinary_programs_have_each_effect_once_on_three_nodes_that_are_killed(tmp_path):
+    shop, fleet, nodes = Shop(), Fleet(tmp_path), []
+
+    async def start():
+        for number in range(3):
+            data = "--data", str(tmp_path / f"node{number}"), "--blobs", str(tmp_path / f"blobs{number}")
+            address = nodes[number].address if len(nodes) > number else "127.0.0.1:0"
+            words = *data, "--listen", address, "--no-multicast", "--http", web.at
+            nodes[number : number + 1] = [await asyncio.to_thread(fleet.start, *words)]
+        await asyncio.to_thread(fleet.meet, nodes)
+
+    async def kill_all():
+        for node in nodes:
+            node.kill()
+        await start()
+
+    async with WebServer(shop._pages()) as web:
+        try:
+            await start()
+            addresses, runtime = [node.address for node in nodes], RuntimeDirectory(tmp_path / "run")
+            async with wetware.connect(addresses, runtime=runtime, timeout=120) as client:
+                stop = asyncio.Event()
+                worker = asyncio.create_task(client.provide("cluster/app", shop, stop=stop))
+                try:
+                    await check_programs(
+                        client.functions, shop, web.at, list(PROGRAMS), kill_all, seconds=300
+                    )
+                finally:
+                    shop.opened.set()
+                    stop.set()
+                    await worker
+        finally:
+            fleet.close()
+
+
+async def test_lone_calls_random_values_and_timeouts_add_no_write(rig):
+    calls = "[await asyncio.wait_for(app.do(str(uuid.uuid4())), 600) for _ in range(5)]"
+    await rig.start(f"import asyncio, uuid\nasync def f(): {calls}; await app.gate()")
+    await rig.reached(lambda: rig.app.gates[""])
+    assert sorted("/tape." in item.key for item in await rig.stored("reply/")) == [False] * 5 + [True]
+    await rig.functions.remove("f")
+
+
+async def test_seed_is_sealed_and_new_in_each_turn(tmp_path, monkeypatch):
+    seeds, read = [], function_tape.FunctionTape._read_seed
+
+    async def read_and_note(tape):
+        seeds.append(await read(tape))
+        return seeds[-1]
+
+    monkeypatch.setattr(function_tape.FunctionTape, "_read_seed", read_and_note)
+    async with function_node(tmp_path) as rig:
+        rig.node.features.work.secrets.use_ring(KeyRing([ClusterKey(os.urandom(32))]))
+        await rig.start("async def f(): await checkpoint(); await app.gate()")
+        await rig.reached(lambda: rig.app.gates[""])
+        [chunk] = await rig.stored("reply/")
+        sealed = bytes.fromhex(call_journal.Reply.read(chunk.value.partition(b"\n")[2]).message)
+        assert Envelope.read(sealed).sealer
+        assert seeds[1] not in Envelope.read(sealed).key
+        await rig.interrupt()
+        await rig.value()
+    assert seeds[0] != seeds[1] == seeds[2]
+
+
+@pytest.mark.guarantee("stored-replies")
+async def test_replay_that_differs_fails_and_names_both_calls(rig):
+    source = """
+async def f():
+    import os
+    open("file", "w").close()
+    await app.do(os.stat("file").st_mtime_ns)
+    await app.gate()"""
+    await rig.start(source)
+    await rig.interrupt_at_gate()
+    reason = str((await rig.functions.wait("f")).reason)
+    assert "calls app.do with other arguments where the interrupted attempt called app.do" in reason
+    assert len(rig.app.calls) == 1
+
+
+# --- HTTP
+READ = """
+async def f(url, method):
+    import hashlib, urllib.request
+    response, digest = urllib.request.urlopen(urllib.request.Request(url, method=method)), hashlib.sha256()
+    try:
+        while piece := response.read(100_000):
+            digest.update(piece)
+            if {stops}:
+                await app.gate("middle")
+    except Exception as error:
+        return type(error).__name__
+    await app.do(digest.hexdigest())
+    await app.gate()
+    return "whole"
+"""
+
+
+async def test_response_that_a_crash_has_cut_off_ends_with_an_error(tmp_path):
+    async def stream(_request):
+        async def pieces():
+            yield b"x" * 100_000
+            await asyncio.Event().wait()
+
+        return 200, {}, pieces()
+
+    async with WebServer({"/": stream}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(READ.format(stops=True), f"http://{web.at}/", "POST", network=True)
+        await rig.reached(lambda: rig.app.gates["middle"])
+        await rig.interrupt()
+        assert (await rig.value(), len(web.asked)) == ("IncompleteRead", 1)
+
+
+@pytest.mark.parametrize("changes", [False, pytest.param(True, marks=NIGHTLY)])
+async def test_download_that_does_not_fit_is_fetched_again_and_compared(tmp_path, monkeypatch, changes):
+    monkeypatch.setattr(journaled_http, "MAX_STORED_DOWNLOAD_BYTES", 50_000)
+    monkeypatch.setattr(journaled_http, "PIECE_BYTES", 40_000)
+    async with WebServer({"/": os.urandom(300_000)}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(READ.format(stops=False), f"http://{web.at}/", "GET", network=True)
+        await rig.reached(lambda: rig.app.gates[""])
+        assert sum(len(item.value) for item in await rig.stored("reply/")) < 100_000
+        if changes:
+            web.answers["/"] = web.answers["/"][:-1] + bytes([web.answers["/"][-1] ^ 1])
+        await rig.interrupt()
+        result = await rig.functions.wait("f")
+        assert (result.ok, len(web.asked), len(rig.app.calls)) == (not changes, 2, 1), result.reason
+        assert changes == ("another response to GET 127.0.0.1" in result.stderr)
+
+
+CLIENTS = {
+    "urllib": "import urllib.request; got = [urllib.request.urlopen(url, b'').read().decode() for _ in 'ab']",
+    "requests": "import requests; s = requests.Session(); got = [s.post(url, stream=n).text for n in (0, 1)]",
+    "httpx": """import asyncio, httpx
+    async with httpx.AsyncClient() as client:
+        got = [each.text for each in await asyncio.gather(client.post(url), client.post(url))]
+        got.append(httpx.post(url).text)
+        async with client.stream("POST", url) as response:
+            got += [each async for each in response.aiter_text()]""",
+    "openai": """import openai
+    asked = {"model": "m", "messages": [], "stream": True}
+    got = [each.id for each in openai.OpenAI(base_url=url, api_key="k").chat.completions.create(**asked)]
+    async with openai.AsyncOpenAI(base_url=url, api_key="k") as client:
+        got += [each.id async for each in await client.chat.completions.create(**asked)]""",
+}
+
+
+@pytest.mark.parametrize(
+    "client", [pytest.param(name, marks=() if name == "urllib" else pytest.mark.upstream) for name in CLIENTS]
+)
+async def test_completed_https_request_is_not_sent_again_and_no_secret_is_stored(
+    tmp_path, monkeypatch, client
+):
+    async def events(_request):
+        async def pieces():
+            for _ in range(3):
+                yield b'data: {"id": "%s"}\n\n' % os.urandom(4).hex().encode()
+                await asyncio.sleep(0.01)
+
+        return 200, {"Content-Type": "text/event-stream"}, pieces()
+
+    server, _ = certificate(tmp_path, "site.test")
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "server.pem"))
+    source = f"""async def f(url):
+    {CLIENTS[client]}
+    import uuid; await app.do([got, str(uuid.uuid4())]); await app.gate(); return got"""
+    async with (
+        WebServer({"/v1": events, "/v1/chat/completions": events}, server) as web,
+        function_node(tmp_path, seconds=600, http=f"site.test={web.at}") as rig,
+    ):
+        await rig.node.secrets.set("key", "sesame")
+        options = {"secret_headers": {"site.test": {"X-Key": "key"}}, "network": True}
+        await rig.start(source, "https://site.test/v1", packages=[client][client == "urllib" :], **options)
+        await rig.reached(lambda: rig.app.gates[""], seconds=600)
+        assert not any(b"sesame" in item.value for item in await rig.stored(""))
+        asked = len(web.asked)
+        await rig.interrupt()
+        assert [await rig.value()] == [got for got, _ in rig.app.calls]
+        assert (len(web.asked), web.asked[0].headers["x-key"], await rig.warnings()) == (asked, "sesame", [])
+
+
+# --- inputs that are not recorded
+UNRECORDED = {
+    "a thread": "import threading; thread = threading.Thread(); thread.start(); thread.join()",
+    "a volume": "open('/data/file', 'w').close()",
+    "TCP": "import socket; socket.create_connection(('127.0.0.1', port)).close()",
+    "handles": "[row async for row in await app.rows()]",
+}
+
+
+@pytest.mark.parametrize(
+    "cause", [pytest.param(each, marks=() if each == "a volume" else NIGHTLY) for each in UNRECORDED]
+)
+async def test_function_is_saved_after_an_input_that_is_not_recorded(tmp_path, cause):
+    (tmp_path / "volume").mkdir()
+    source = f"""async def f(port):
+    {UNRECORDED[cause]}
+    import uuid; await app.do(str(uuid.uuid4())); await app.gate()"""
+    async with (
+        WebServer({}) as web,
+        function_node(tmp_path, tcp=web.at, volumes={"data": tmp_path / "volume"}) as rig,
+    ):
+        await rig.start(source, web.port, network=True, dirs={"/data": "data"})
+        await rig.interrupt_at_gate()
+        await rig.value()
+        [warning] = await rig.warnings()
+        assert f"{cause}, so this turn runs at least once" in warning
+        assert (len(rig.app.calls), await turns(rig)) == (1 + (cause == "handles"), 2)
+
+
+async def test_turn_that_cannot_be_saved_after_a_thread_continues_although_it_differs(rig):
+    source = """
+async def f():
+    import threading, uuid
+    await app.do(str(uuid.uuid4()))
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
+    await app.do(str(uuid.uuid4()))
+    await app.gate()"""
+    await rig.start(source)
+    await rig.interrupt_at_gate()
+    await rig.value()
+    assert len(set(rig.app.calls)) == len(rig.app.calls) == 3
+    assert "skipped 1 completed" in (await rig.warnings())[-1]
+
+
+async def test_function_is_saved_when_its_journal_is_half_full(rig, monkeypatch):
+    monkeypatch.setattr(call_journal, "MAX_JOURNAL_ENTRIES", 40)
+    await rig.start("async def f(): return len([await app.do('same') for _ in range(45)])")
+    assert await rig.value() == len(set(rig.app.keys)) == len(rig.app.keys)
+    assert (await turns(rig) >= 3, await rig.warnings()) == (True, [])
+
+
+# --- retry
+SAGAS = {
+    "except": "try: await app.fail('flight')\n    except Exception: await app.do('undo'); raise",
+    "other error": """try: await app.fail("flight")
+    except Exception: await asyncio.gather(app.do("undo")); 1 / 0""",
+    "sibling": """async def sibling():
+        try: await sleep(600)
+        finally: await app.do("undo")
+    async with asyncio.TaskGroup() as group:
+        group.create_task(sibling()); group.create_task(app.fail("flight"))""",
+}
+
+
+@pytest.mark.parametrize(
+    "saga", [pytest.param(each, marks=() if each == "except" else NIGHTLY) for each in SAGAS]
+)
+async def test_retry_is_refused_after_a_compensation_unless_it_is_forced(rig, saga):
+    await rig.start(f"async def f():\n    import asyncio\n    {SAGAS[saga]}")
+    assert not (await rig.functions.wait("f")).ok
+    assert not (await rig.functions.details("f")).can_retry
+    with pytest.raises(LocalError, match=r"it called app\.do while it handled its error.*`restart`"):
+        await rig.functions.retry("f")
+    await rig.functions.retry("f", force=True)
+    await rig.reached(lambda: rig.app.calls.count("flight") == 2)
+
+
+async def test_retry_keeps_the_seed_and_the_clock_but_needs_force_without_a_record(rig):
+    source = """
+async def f():
+    import time, uuid
+    try:
+        await app.fail("handled", 9, True)
+    except ValueError:
+        await app.let_go()
+    return await app.fail(f"{uuid.uuid4()} {time.time()}", 2)"""
+    await rig.start(source)
+    assert not (await rig.functions.wait("f")).ok
+    await rig.functions.retry("f")
+    assert not (await rig.functions.wait("f")).ok
+    await rig.records.delete(
+        *[item.key for item in await rig.stored("early/") if item.key.endswith("/undone")]
+    )
+    with pytest.raises(LocalError, match="nothing says whether"):
+        await rig.functions.retry("f")
+    await rig.functions.retry("f", force=True)
+    assert await rig.value() == "done"
+    assert rig.app.keys == rig.app.keys[:2] * 3
+    await until(lambda: rig.stored("reply/"), lambda items: not items)
