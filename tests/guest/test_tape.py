@@ -8,8 +8,8 @@ from wetware.guest.tape.core import REPLY, SEND, START, Entry, Reading, Tape
 SEED = b"s" * 32
 
 
-def at(nanoseconds):
-    return Reading(10**18 + nanoseconds, nanoseconds)
+def at(milliseconds):
+    return Reading(10**18 + milliseconds * 10**6, milliseconds * 10**6)
 
 
 def run(tape, clock, reply=b"paid"):
@@ -35,6 +35,15 @@ def test_random_bytes_differ_after_any_other_input_or_seed():
     assert len(runs[0][0]) == 100
 
 
+def test_file_time_is_replayed_and_changes_random_bytes_in_a_retry():
+    first = Tape(SEED, [], {})
+    seen = first.read_number("1.5"), first.draw(8)
+    entries = first.take_pending()
+    replay, retry = Tape(SEED, entries, {}), Tape(SEED, [], {}, failed=entries)
+    assert (replay.read_number("2.5"), replay.draw(8)) == seen
+    assert (retry.read_number("2.5"), retry.draw(8) == seen[1]) == ("2.5", False)
+
+
 def test_later_retry_keeps_the_readings_of_the_attempt_that_got_furthest():
     first, second = Tape(SEED, [], {}), Tape(SEED, [], {})
     seen = run(first, 5)
@@ -44,13 +53,15 @@ def test_later_retry_keeps_the_readings_of_the_attempt_that_got_furthest():
 
 
 def test_hour_of_polling_takes_few_entries_and_is_replayed_exactly():
-    tape, times = Tape(SEED, [], {}), range(1, 3600 * 10**9, 50 * 10**6)
+    tape, times = Tape(SEED, [], {}), range(1, 3600 * 1000, 200)
     seen = [tape.read_clock(at(each)) for each in times]
-    assert seen == sorted(seen)
-    assert seen[-1].monotonic > 0.99 * times[-1]
+    assert seen == sorted(set(seen))
+    assert seen[-1].monotonic > 0.99 * at(times[-1]).monotonic
     assert tape.pending_count < 1500
-    again = Tape(SEED, tape.take_pending(), {})
-    assert [again.read_clock(at(0)) for _ in times] == seen
+    entries, drawn = tape.take_pending(), tape.draw(8)
+    for again in Tape(SEED, entries, {}), Tape(SEED, [], {}, failed=entries):
+        assert [again.read_clock(at(0)) for _ in times] == seen
+        assert again.draw(8) == drawn
 
 
 def test_only_a_lone_reply_needs_no_write_and_a_send_none_before_the_next_send():

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 
 import pytest
 from crashing_programs import PROGRAMS, Shop, check_programs
@@ -15,11 +16,18 @@ import wetware
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LocalError
+from wetware.wasm.python import data_package
 from wetware.work.node import call_journal, function_runner, function_tape, journaled_http
 from wetware.work.node.secret_store import Envelope
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 NIGHTLY = pytest.mark.nightly
+
+
+UNRECORDED_CLOCK = """
+def unrecorded():  # as a native module's monotonic clock
+    return eval("__import__('time').time_ns()", {"__name__": "wetware.clock"})
+"""
 
 
 @pytest.fixture
@@ -110,15 +118,115 @@ async def test_seed_is_sealed_and_new_in_each_turn(tmp_path, monkeypatch):
 async def test_replay_that_differs_fails_and_names_both_calls(rig):
     source = """
 async def f():
-    import os
-    open("file", "w").close()
-    await app.do(os.stat("file").st_mtime_ns)
+    await app.do(unrecorded())
     await app.gate()"""
-    await rig.start(source)
+    await rig.start(UNRECORDED_CLOCK + source)
     await rig.interrupt_at_gate()
     reason = str((await rig.functions.wait("f")).reason)
     assert "calls app.do with other arguments where the interrupted attempt called app.do" in reason
     assert len(rig.app.calls) == 1
+
+
+INPUTS = {
+    "strftime": "[time.strftime('%s'), time.strftime('%T'), time.localtime()[:6]]",
+    "to_thread": "[str(await asyncio.to_thread(*each)) for each in [(os.urandom, 8), (time.time,)]]",
+    "CPU time": "[time.process_time(), time.thread_time_ns(), time.perf_counter(), *os.times()]",
+    "clock_gettime": "[time.clock_gettime(each) for each in (time.CLOCK_MONOTONIC, time.CLOCK_REALTIME)]",
+    "file times": "[open('file', 'w').close(), os.path.getmtime('file'), os.stat('file').st_ctime_ns]",
+    "durations": "sum(1 / -(clock() - clock()) for clock in [time.time, time.perf_counter] * 400)",
+    "preloaded": "__import__('sched')._time()",
+    "finalizer": "await name_after_finalizers()",
+}
+FINALIZERS = """
+async def name_after_finalizers():
+    import asyncio, gc
+
+    class Client:
+        def __del__(self):
+            asyncio.create_task(asyncio.sleep(0.001))
+
+    for _ in range(unrecorded() // 1000 % 50):
+        client = Client()
+        client.cycle = client
+    client = None
+    gc.collect()
+    await (task := asyncio.create_task(asyncio.sleep(0.001)))
+    return task.get_name()
+"""
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(list(INPUTS), id="all"),
+        *(pytest.param([each], id=each, marks=NIGHTLY) for each in INPUTS),
+    ],
+)
+async def test_replay_gets_the_same_values_from_indirect_sources(rig, names):
+    values = ", ".join(INPUTS[name] for name in names)
+    source = f"""
+async def f():
+    import asyncio, os, time, uuid
+    await app.do([{values}, str(uuid.uuid4())])
+    time.sleep(1)  # so that `strftime` has changed
+    await app.gate()"""
+    await rig.start(UNRECORDED_CLOCK + FINALIZERS + source, imports=["sched"])
+    await rig.interrupt_at_gate()
+    await rig.value()
+    assert (len(rig.app.calls), await rig.warnings()) == (1, [])
+
+
+async def test_timer_from_after_the_end_of_a_tape_is_on_the_next_one(rig):
+    source = """
+async def f():
+    import asyncio, threading, uuid
+    thread = threading.Thread(); thread.start(); thread.join()
+    timer = asyncio.create_task(asyncio.sleep(3))
+    await checkpoint()
+    while not timer.done():
+        await asyncio.sleep(0.05)
+    await app.do(str(uuid.uuid4()))
+    await app.gate()"""
+    await rig.start(source)
+    await rig.interrupt_at_gate()
+    await rig.value()
+    assert len(rig.app.calls) == 1
+
+
+async def test_generators_that_the_function_has_seeded_continue_in_the_next_turn(rig):
+    source = """
+async def f():
+    import random, sys
+    generators = random, sys.modules.setdefault("numpy.random", random.Random())
+    for each in generators:
+        each.seed(1)
+    await checkpoint()
+    return [each.random() for each in generators]"""
+    await rig.start(source)
+    assert await rig.value() == [random.Random(1).random()] * 2
+
+
+@NIGHTLY
+@pytest.mark.skipif(data_package.package_directory() is None, reason="wetware-data is not installed")
+async def test_numpy_keeps_a_given_seed_and_repeats_a_fresh_one(tmp_path):
+    source = """
+async def f():
+    import numpy as np
+    np.random.seed(1)
+    expected = np.random.rand(2).tolist()
+    np.random.seed(1)
+    got = [np.random.rand()]
+    await checkpoint()
+    got.append(np.random.rand())
+    np.random.seed()
+    await app.do([np.random.rand(), np.random.default_rng().random(), str(np.datetime64("now"))])
+    await app.gate()
+    return got == expected"""
+    async with function_node(tmp_path, seconds=600) as rig:
+        await rig.start(source, packages=["numpy"])
+        await rig.reached(lambda: rig.app.gates[""], seconds=600)
+        await rig.interrupt()
+        assert (await rig.value(), len(rig.app.calls), await rig.warnings()) == (True, 1, [])
 
 
 # --- HTTP
@@ -170,6 +278,120 @@ async def test_download_that_does_not_fit_is_fetched_again_and_compared(tmp_path
         assert changes == ("another response to GET 127.0.0.1" in result.stderr)
 
 
+POST = """
+def post(url, body=b""):
+    import urllib.request
+    return urllib.request.urlopen(url, body).read().decode()
+"""
+
+
+@pytest.mark.parametrize("then", ["await app.gate()", pytest.param("time.sleep(600)", marks=NIGHTLY)])
+async def test_request_that_differs_fails_the_function_and_names_both(tmp_path, then):
+    source = f"async def f(url): import time; post(url, b'%d' % unrecorded()); {then}"
+    async with WebServer({"/": "paid"}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(UNRECORDED_CLOCK + POST + source, f"http://{web.at}/", network=True)
+        await until(rig.replies)
+        await rig.reached(lambda: rig.app.gates[""] or "sleep" in then)
+        await rig.interrupt()
+        reason = str((await rig.functions.wait("f")).reason)
+    assert "sends POST 127.0.0.1 with other content where the interrupted attempt sent POST 127" in reason
+    assert len(web.asked) == 1
+
+
+@NIGHTLY
+async def test_request_that_differs_before_an_unrecorded_input_is_sent(tmp_path):
+    source = """async def f(url):
+    import threading
+    post(url, b"%d" % unrecorded())
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
+    await app.gate()"""
+    async with WebServer({"/": "paid"}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(UNRECORDED_CLOCK + POST + source, f"http://{web.at}/", network=True)
+        await rig.interrupt_at_gate()
+        await rig.value()
+    assert len(web.asked) == 2
+
+
+@pytest.mark.parametrize("is_streamed", [False, pytest.param(True, marks=NIGHTLY)])
+async def test_large_request_is_sent_once_and_a_streamed_one_ends_the_tape(
+    tmp_path, monkeypatch, is_streamed
+):
+    if is_streamed:
+        monkeypatch.setattr("wetware.services.http.proxy.MAX_JOURNALED_BODY_BYTES", 1 << 20)
+    source = "async def f(url): post(url, bytes(3 << 20)); await app.gate()"
+    async with WebServer({"/": "stored"}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(POST + source, f"http://{web.at}/", network=True)
+        await rig.interrupt_at_gate()
+        await rig.value()
+        assert (len(web.asked), len(await rig.warnings())) == (1, is_streamed)
+
+
+async def test_sender_is_charged_for_the_buffers_of_a_response(tmp_path, monkeypatch):
+    charges, requester = [], journaled_http.JournaledHttp.requester
+    monkeypatch.setattr(
+        journaled_http.JournaledHttp, "requester", lambda *given: requester(*given[:-1], charges.append)
+    )
+    async with WebServer({"/": "x" * 500_000}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(
+            POST + "async def f(url): post(url); await app.gate()", f"http://{web.at}/", network=True
+        )
+        await rig.reached(lambda: rig.app.gates[""])
+        first, largest = sum(charges), max([len(item.value) for item in await rig.replies()])
+        charges.clear()
+        await rig.interrupt()
+        await rig.value()
+    assert first >= sum(charges) > largest
+
+
+ASYNC_POST = """reader, writer = await asyncio.open_connection(*url.split("/")[2].split(":"))
+    writer.write(b"POST / HTTP/1.0\\r\\nHost: x\\r\\n\\r\\n")
+    paid = (await reader.read()).decode()[-4:]"""
+
+
+@pytest.mark.parametrize("pay", ["paid = post(url)", pytest.param(ASYNC_POST, id="async", marks=NIGHTLY)])
+async def test_cancelled_replay_gets_a_stored_response_that_its_tape_lacks(tmp_path, monkeypatch, pay):
+    append = call_journal.CallJournal.append_chunk
+
+    async def append_until_paid(journal, chunk):
+        if b"receive" in chunk.result and not lost:
+            lost.append(chunk)
+            await journal.hold()
+        await append(journal, chunk)
+
+    lost = []
+    monkeypatch.setattr(call_journal.CallJournal, "append_chunk", append_until_paid)
+    source = f"""async def f(url):
+    import asyncio
+    {pay}
+    try: await app.do("ship")
+    except asyncio.CancelledError: await app.do(f"refund what was {{paid}}"); raise"""
+    async with WebServer({"/": "paid"}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(POST + source, f"http://{web.at}/", network=True)
+        await rig.reached(lambda: lost)
+        await rig.interrupt(cancel=True)
+        await rig.functions.wait("f")
+    assert (rig.app.calls, len(web.asked)) == (["refund what was paid"], 1)
+
+
+async def test_blocking_crawl_stores_digests_once_its_journal_is_half_full(tmp_path, monkeypatch):
+    monkeypatch.setattr(call_journal, "MAX_JOURNAL_BYTES", 200_000)
+    source = """async def f(url):
+    size = sum(len(post(url, None)) for _ in range(12))
+    return [size, post(url + "gate")]"""
+
+    async def gate(_request):
+        await rig.app.gate()
+        return "passed"
+
+    async with (
+        WebServer({"/": "x" * 30_000, "/gate": gate}) as web,
+        function_node(tmp_path, http=web.at) as rig,
+    ):
+        await rig.start(POST + source, f"http://{web.at}/", network=True)
+        await rig.interrupt_at_gate()
+        assert (await rig.value(), len(web.asked)) == ([12 * 30_000, "passed"], 12 + 9 + 2)
+
+
 CLIENTS = {
     "urllib": "import urllib.request; got = [urllib.request.urlopen(url, b'').read().decode() for _ in 'ab']",
     "requests": "import requests; s = requests.Session(); got = [s.post(url, stream=n).text for n in (0, 1)]",
@@ -216,6 +438,7 @@ async def test_completed_https_request_is_not_sent_again_and_no_secret_is_stored
         await rig.reached(lambda: rig.app.gates[""], seconds=600)
         assert not any(b"sesame" in item.value for item in await rig.stored(""))
         asked = len(web.asked)
+        await rig.node.secrets.set("key", "rotated")
         await rig.interrupt()
         assert [await rig.value()] == [got for got, _ in rig.app.calls]
         assert (len(web.asked), web.asked[0].headers["x-key"], await rig.warnings()) == (asked, "sesame", [])
@@ -224,6 +447,7 @@ async def test_completed_https_request_is_not_sent_again_and_no_secret_is_stored
 # --- inputs that are not recorded
 UNRECORDED = {
     "a thread": "import threading; thread = threading.Thread(); thread.start(); thread.join()",
+    "a subprocess": "import subprocess, sys; subprocess.run([sys.executable, '-c', ''], check=True)",
     "a volume": "open('/data/file', 'w').close()",
     "TCP": "import socket; socket.create_connection(('127.0.0.1', port)).close()",
     "handles": "[row async for row in await app.rows()]",
@@ -301,7 +525,8 @@ async def test_retry_is_refused_after_a_compensation_unless_it_is_forced(rig, sa
 async def test_retry_keeps_the_seed_and_the_clock_but_needs_force_without_a_record(rig):
     source = """
 async def f():
-    import time, uuid
+    import asyncio, time, uuid
+    asyncio.get_running_loop().time()
     try:
         await app.fail("handled", 9, True)
     except ValueError:

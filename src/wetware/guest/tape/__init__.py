@@ -8,6 +8,7 @@ guest orders them. Invariants:
 2. The tape is stored before each effect: a call, a write to a socket, or a question.
 3. A replay takes its events and clock values from the tape, and sends nothing new until it has ended.
 4. At an input that cannot be recorded, the tape *stops* for the rest of the turn. Events then pass at once.
+5. Finalizers that the garbage collector runs, and their tasks, do not count as the function.
 
 `core.py` is the tape itself. `link.py` exchanges it with the node, `events.py` gives events to the loop, and
 `calls.py`, `clocks.py`, `sockets.py` and `tasks.py` each take control of one kind of input. `recorder.py`

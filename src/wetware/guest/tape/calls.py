@@ -47,6 +47,10 @@ def encode_plain(args: Sequence[object], named: Mapping[str, object], *, is_type
 
 def encode_input(value: object) -> bytes | None:
     """Return bytes that differ for different replies or answers; None if there is a handle among them."""
+    if value is None or type(value) in (bool, float):
+        return repr(value).encode()
+    if type(value) is str:
+        return b'"' + value.encode(errors="surrogatepass")
     return encode_plain([value], {}, is_typed=True)
 
 
@@ -131,6 +135,9 @@ class Calls:
     def send_all(self) -> None:
         """Store the tape, and send the calls that have waited for that."""
         self._events.link.before_effect()
+        if self._events.link.is_cancellation_due:  # the node has just said so
+            self._events.wake()
+            return
         for call in list(self.unsent):
             self._send(call)
 

@@ -9,15 +9,19 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["CLOCK", "IDLE", "REPLY", "SEND", "START", "Entry", "Reading", "Tape"]
+__all__ = ["IDLE", "REPLY", "SEND", "START", "Entry", "Reading", "Tape"]
 
-START, CLOCK, REPLY, SEND = "start", "clock", "reply", "send"
+START, CLOCK, NUMBER, REPLY, SEND = "start", "clock", "number", "reply", "send"
 """The kinds of entries that this file interprets."""
+_READINGS: Final = (CLOCK, NUMBER)
+"""The kinds that a replay may skip or add: whether the function reads them can depend on a cache."""
 IDLE: Final = -1
 """The `value` of an event that an idle function has received."""
 MAX_EXACT_READINGS: Final = 256
 POLLING_STEPS: Final = 128
 """After that many readings without an event, the clock advances by this fraction of the time since then."""
+TICK_NANOSECONDS: Final = 1000
+"""Between those steps, it advances by this much for each reading, so that no duration is zero."""
 _NOT_KEPT: Final = -1
 
 
@@ -27,6 +31,10 @@ class Reading(NamedTuple):
     wall: int
     monotonic: int
 
+    def ticked(self) -> Reading:
+        """Return the reading that follows while the clock is polled."""
+        return Reading(self.wall + TICK_NANOSECONDS, self.monotonic + TICK_NANOSECONDS)
+
 
 class Entry(NamedTuple):
     """One input.
@@ -35,6 +43,7 @@ class Entry(NamedTuple):
         kind, subject: what has happened, and to which call, timer, wait or socket.
         value: for an event, the loop's iterations since the previous one; for a socket, the bytes or the
             negated error; for the clock, how often it was read.
+        sent: for a write to a socket, the label of its request and a checksum.
         calls: for the clock, how many calls the function had made. A `retry` finds the reading by that.
         wall, monotonic: see `Reading`.
     """
@@ -42,6 +51,7 @@ class Entry(NamedTuple):
     kind: str
     subject: str = ""
     value: int = 0
+    sent: str = ""
     calls: int = 0
     wall: int = 0
     monotonic: int = 0
@@ -74,7 +84,8 @@ class Tape:
         self._last = Reading(0, 0)
         self._readings, self._polls_since = 0, 0
         self._kept = _readings_by_calls(failed)
-        readings = (Reading(*each[-2:]) for each in (*failed, *self._recorded) if each.kind == CLOCK)
+        clocks = (each for each in (*failed, *self._recorded) if each.kind == CLOCK)
+        readings = (Reading(each.wall, each.monotonic + each.value * TICK_NANOSECONDS) for each in clocks)
         self.last_reading = max(readings, key=lambda each: each.monotonic, default=None)
         self.stored, self.unmade = stored, dict(stored)
         self.ranks = {each.subject: rank for rank, each in enumerate(failed) if each.kind == REPLY}
@@ -86,9 +97,12 @@ class Tape:
         return self._recorded[0] if self._recorded else None
 
     def skip_readings(self) -> None:
-        """Drop the readings before the next other entry. A cache may have saved the function from them."""
-        while self._recorded and self._recorded[0].kind == CLOCK:
-            self._see(Reading(*self._recorded.popleft()[-2:]))
+        """Drop the `_READINGS` before the next other entry."""
+        while self._recorded and (entry := self._recorded[0]).kind in _READINGS:
+            if entry.kind == CLOCK:
+                self._see(_take_reading(self._recorded), is_kept=entry.calls != _NOT_KEPT)
+            else:
+                self.add(entry)
 
     def add(self, entry: Entry, content: bytes = b"", *, is_implied: bool = False) -> None:
         """Replay the next entry, which must be this one, or record it at the end of the tape.
@@ -137,37 +151,39 @@ class Tape:
     # --- the clock
     def read_clock(self, now: Reading, *, is_kept: bool = True) -> Reading:
         """Return the time that the function sees. A `retry` sees it again if it `is_kept`."""
+        ticked = self._last.ticked()
+        if self._recorded and self._recorded[0].kind == CLOCK:
+            return self._see(_take_reading(self._recorded), is_kept=is_kept)
         if self._recorded:
-            if (entry := self._recorded[0]).kind == CLOCK:
-                self._recorded.popleft()
-                if entry.value > 1:
-                    self._recorded.appendleft(entry._replace(value=entry.value - 1))
-                self._see(Reading(*entry[-2:]))
-            return self._last if self._last.wall else now
-        calls = self._calls if is_kept else _NOT_KEPT
-        if kept := self._kept.get(calls):
-            now = Reading(*kept[0][-2:])
-            kept[0] = kept[0]._replace(value=kept[0].value - 1)
-            if kept[0].value <= 0:
-                kept.popleft()
-        elif not self._readings:
+            return self._see(ticked if self._last.wall else now, is_kept=False)
+        if not self._readings:
             self._polls_since = now.monotonic
+        calls = self._calls if is_kept else _NOT_KEPT
         step = (now.monotonic - self._polls_since) // POLLING_STEPS
-        is_polling = self._readings >= MAX_EXACT_READINGS and now.monotonic - self._last.monotonic <= step
-        latest = self._pending[-1] if self._pending else None
-        if latest is not None and latest.kind == CLOCK and (is_polling or now == self._last):
+        if kept := self._kept.get(calls):
+            now = _take_reading(kept)
+        elif now.monotonic <= ticked.monotonic + step * (self._readings >= MAX_EXACT_READINGS):
+            now = ticked
+        if now == ticked and self._pending and (latest := self._pending[-1]).kind == CLOCK:
             self._pending[-1] = latest._replace(value=latest.value + 1)
         else:
-            self._pending.append(Entry(CLOCK, "", 1, calls, *now))
+            self._pending.append(Entry(CLOCK, "", 1, "", calls, *now))
             self._has_input = True
             self._readings += 1
-            self._see(now)
-        return self._last
+        return self._see(now, is_kept=is_kept)
 
-    def _see(self, reading: Reading) -> None:
-        if reading != self._last:
-            self._last = reading
+    def _see(self, reading: Reading, *, is_kept: bool) -> Reading:
+        self._last = reading
+        if is_kept:  # or a `retry` would get other random values, and so other keys
             self._mix(b"%d %d" % reading)
+        return reading
+
+    def read_number(self, number: str) -> str:
+        """Return the CPU time or the time of a file that the function sees."""
+        if (entry := self.next_entry or Entry(NUMBER, number)).kind != NUMBER:
+            return number
+        self.add(entry)
+        return entry.subject
 
     # --- random bytes
     def _mix(self, head: bytes, content: bytes = b"") -> None:
@@ -182,6 +198,15 @@ class Tape:
             self._draws += 1
             drawn += blake2b(b"%d" % self._draws, key=self._state, person=b"draw").digest()
         return bytes(drawn[:size])
+
+
+def _take_reading(entries: deque[Entry]) -> Reading:
+    """Remove one reading from the first entry."""
+    entry = entries.popleft()
+    reading = Reading(entry.wall, entry.monotonic)
+    if entry.value > 1:
+        entries.appendleft(Entry(CLOCK, "", entry.value - 1, "", entry.calls, *reading.ticked()))
+    return reading
 
 
 def _readings_by_calls(failed: Iterable[Entry]) -> dict[int, deque[Entry]]:

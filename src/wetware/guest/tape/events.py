@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from wetware.guest.tape.core import CLOCK, IDLE, Entry
+from wetware.guest.tape.core import IDLE, Entry
 
 if TYPE_CHECKING:
     from collections import deque
@@ -90,7 +90,7 @@ class Events:
         self, when: float, callback: Callable[..., object], *args: object, context: Context | None = None
     ) -> asyncio.TimerHandle:
         call_at = asyncio.BaseEventLoop.call_at
-        if not (self.link.is_recording and IN_FUNCTION.get()):
+        if not IN_FUNCTION.get():  # also after the tape has stopped, since a timer can outlast its turn
             return call_at(self._loop, when, callback, *args, context=context)
         self._timer_count += 1
         number = str(self._timer_count)
@@ -166,9 +166,7 @@ class Events:
             tape.skip_readings()
         if (entry := tape.next_entry) is None:
             return (not is_busy or (self._may_interrupt() and not tape.unmade)) and finish_replay()
-        if is_busy and (entry.kind == CLOCK or entry.kind not in self.sources):
-            return False
-        if is_busy and not 0 <= entry.value <= self._iterations:
+        if is_busy and not (entry.kind in self.sources and 0 <= entry.value <= self._iterations):
             return False
         event = self.sources[entry.kind](entry.subject) if entry.kind in self.sources else None
         if event is None:

@@ -95,7 +95,7 @@ class TapeLink:
 
     def _store(self) -> None:
         for chunk in batched(self.tape.take_pending(), MAX_CHUNK_ENTRIES, strict=False):
-            short = [each if each.wall else each[:3] for each in chunk]
+            short = [each if each.wall else each[: 4 if each.sent else 3] for each in chunk]
             self._request(TapeRequest.APPEND, json.dumps(short, separators=(",", ":")))
 
     def end_replay(self, doing: str = "") -> None:
@@ -121,7 +121,10 @@ class TapeLink:
             now = f"calls {call}{' with other arguments' if call == earlier else ''}"
         else:
             now = "makes no call"
-        before = f"called {earlier}" if earlier else f"got the event {entry.kind if entry else 'read'!r}"
+        if entry is not None and entry.sent:
+            before = f"sent {entry.sent.rpartition(' ')[0]}"
+        else:
+            before = f"called {earlier}" if earlier else f"got the event {entry.kind if entry else 'read'!r}"
         self.tape.abandon()
         self.is_replaying = False
         if self._is_other_build:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import random
 import sys
 import time
 from contextlib import suppress
@@ -75,7 +74,6 @@ class Recorder:
         self._has_polled = False
         self._effect_after_cancellation = ""
         self._unsent_iterations = 0
-        self._random_state: tuple[object, ...] | None = None
         self._sockets = Sockets(self)
         clocks.install()
         self.start_turn()
@@ -102,12 +100,12 @@ class Recorder:
         if (reading := self.link.tape.last_reading) is not None:
             clocks.continue_after(reading)
         self._is_resending, self._is_hooked = self.link.is_replaying, self.link.is_recording
-        clocks.use_tape(self.link.tape if self._is_hooked else None)
-        seeding.seed_generators()
-        preload.reseed()
-        if self._random_state is not None:  # the function may have seeded it
-            random.setstate(self._random_state)
-        if self._function is not None:
+        clocks.use_tape(self.link if self._is_hooked else None)
+        if self._function is None:
+            seeding.seed_generators()
+            preload.reseed()
+        else:  # the other generators continue from the saved state, since the function may have seeded them
+            seeding.seed_sqlite(self.link.tape.draw(32) if self._is_hooked else os.urandom(32))
             self._events.link = self.link
             self._calls.start_turn()
         self._on_status()
@@ -148,7 +146,7 @@ class Recorder:
         """
         if not rests and (asks or self.link.tape.has_pending(RECEIVE)):
             self.link.before_effect()
-        self._random_state, self._has_polled = random.getstate(), False
+        self._has_polled = False
 
     @property
     def is_active(self) -> bool:
@@ -266,13 +264,16 @@ class Recorder:
         # An interrupted attempt may have sent the calls that are open after a replay, with this turn's keys.
         # And after a report, the node may be about to save the function.
         self._is_resending &= bool(self._calls.unsent)
+        is_waiting = bool(self._calls.unsent) and not self.is_saving
+        self._unsent_iterations = self._unsent_iterations + 1 if is_waiting else 0
+        may_send = not self._events.inbox or self._unsent_iterations >= MAX_UNSENT_ITERATIONS
+        if is_waiting and may_send:
+            self.link.before_effect()  # first, since the node's reply may call for a save
         if not self._is_resending and self._loop.on_idle is not None:
             self._update_saving()
-        if self._calls.unsent and not self.is_saving:
-            self._unsent_iterations += 1
-            if not self._events.inbox or self._unsent_iterations >= MAX_UNSENT_ITERATIONS:
-                self._unsent_iterations = 0
-                self._calls.send_all()
+        if self._calls.unsent and may_send and not self.is_saving:
+            self._unsent_iterations = 0
+            self._calls.send_all()
 
     def _update_saving(self) -> None:
         status = self.link.status

@@ -10,9 +10,11 @@ import _socket
 import contextlib
 import errno
 import os
+import re
 import select
 import selectors
 import socket
+from binascii import crc32
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -36,6 +38,8 @@ RECEIVE, _CONNECT = "receive", "connect"
 _READY: Final = {"readable": selectors.EVENT_READ, "writable": selectors.EVENT_WRITE}
 _TIMED_OUT, _CANCELLED = -1000, -1001
 """Outcomes without an error number."""
+_REQUEST_HEAD: Final = rb"([A-Z]{3,10}) [^\r]*+(?:\r\n[^\r]++)*?\r\n(?i:host): ?([\w.-]{1,80})"
+_MAX_HEAD_BYTES: Final = 8192
 
 
 class _Owner(Protocol):
@@ -52,7 +56,7 @@ class Sockets:
         self._owner = owner
         self._count = 0
         self._names: dict[int, str] = {}  # by descriptor, which also depends on when garbage is collected
-        self._in_handshake: set[str] = set()
+        self._requests: dict[int, str] = {}  # the method and host of the latest one; empty in a handshake
         methods: dict[str, Callable[..., object]] = {
             "connect": self._connect,
             "connect_ex": self._connect_ex,
@@ -89,14 +93,14 @@ class Sockets:
             if entry.value == _CANCELLED:
                 raise self._owner.cancel_at_socket(is_blocking=is_blocking)
             raise TimeoutError("timed out") if entry.value == _TIMED_OUT else _error(-entry.value)
+        if kind != RECEIVE and entry is None:  # first, since the node's reply may bring a cancellation
+            link.before_effect(SEND)
         # The function is not idle, so as an event, its cancellation would come after this request.
         is_request = kind == SEND or (kind == _CONNECT and is_blocking)
         if is_request and link.is_cancellation_due and IN_FUNCTION.get() and not (entry or link.tape.unmade):
             link.add(Entry(kind, name, _CANCELLED))
             raise self._owner.cancel_at_socket(is_blocking=is_blocking)
         link.end_replay("uses a connection")
-        if kind != RECEIVE:
-            link.before_effect(SEND)
         return None
 
     @contextlib.contextmanager
@@ -107,9 +111,11 @@ class Sockets:
             self._add(kind, connection, -(error.errno or -_TIMED_OUT))
             raise
 
-    def _add(self, kind: str, connection: socket.socket, size: int, content: bytes = b"") -> None:
+    def _add(
+        self, kind: str, connection: socket.socket, size: int, content: bytes = b"", sent: str = ""
+    ) -> None:
         if self._owner.link.is_recording:
-            self._owner.link.add(Entry(kind, self._name_of(connection.fileno()), size), content)
+            self._owner.link.add(Entry(kind, self._name_of(connection.fileno()), size, sent), content)
 
     def _connect(self, connection: socket.socket, address: tuple[object, ...]) -> None:
         """Connect, also in a replay. The proxy accepts at once, and a TCP connection stops the tape."""
@@ -133,10 +139,23 @@ class Sockets:
     def _send(
         self, connection: socket.socket, content: Buffer, flags: int = 0, *, is_whole: bool = False
     ) -> int | None:
-        view, name = memoryview(content).cast("B"), self._name_of(connection.fileno())
-        is_handshake = bytes(view[: len(REQUEST_METHOD)]) == REQUEST_METHOD
-        (self._in_handshake.add if is_handshake else self._in_handshake.discard)(name)
-        if (size := self._begin(SEND, connection)) is not None:
+        view, link, descriptor = memoryview(content).cast("B"), self._owner.link, connection.fileno()
+        if bytes(view[: len(REQUEST_METHOD)]) == REQUEST_METHOD:
+            self._requests[descriptor] = ""
+        elif head := re.match(_REQUEST_HEAD, view[:_MAX_HEAD_BYTES]):
+            self._requests[descriptor] = b" ".join(head.groups()).decode()
+        elif not self._requests.get(descriptor):
+            self._requests[descriptor] = "a request"
+        label = self._requests[descriptor]
+
+        def describe(size: int) -> str:
+            return label and f"{label} {crc32(view[:size])}"
+
+        size = self._begin(SEND, connection)
+        if size is not None and (entry := link.tape.next_entry) and entry.sent != describe(size):
+            link.differ(f"sends {label} with other content")
+            size = None
+        if size is not None:
             # The proxy may have closed a connection whose response the crash has cut off.
             with _blocking(connection), contextlib.suppress(OSError):
                 _socket.socket.sendall(connection, view[:size], flags)
@@ -144,8 +163,8 @@ class Sockets:
             with self._recording_errors(SEND, connection):
                 send = _socket.socket.sendall if is_whole else _socket.socket.send
                 size = send(connection, view, flags) or len(view) * is_whole
-        self._owner.note_effect("a server")
-        self._add(SEND, connection, size)
+        self._owner.note_effect(label or "a server")
+        self._add(SEND, connection, size, sent=describe(size))
         return None if is_whole else size
 
     def _receive(self, connection: socket.socket, limit: int, flags: int = 0) -> bytes:
@@ -162,7 +181,7 @@ class Sockets:
             with self._recording_errors(RECEIVE, connection):
                 content = _socket.socket.recv(connection, limit, flags)
         # The proxy confirms TLS with the host's random bytes, which differ in each attempt.
-        is_input = self._name_of(connection.fileno()) not in self._in_handshake
+        is_input = self._requests.get(connection.fileno()) != ""
         self._add(RECEIVE, connection, len(content), content if is_input else b"")
         return content
 

@@ -76,8 +76,13 @@ LINGER_SECONDS: Final = 30.0
 class RequestJournal(Protocol):
     """What a durable function's turn must see of its sockets (`work/node/journaled_http.py`)."""
 
-    def requester(self, http: Requester, place: str, is_closed: Callable[[], bool]) -> Requester:
-        """Return the requester for one request. `place` numbers its connection, and the request on that."""
+    def requester(
+        self, http: Requester, place: str, is_closed: Callable[[], bool], hold: Callable[[int], None]
+    ) -> Requester:
+        """Return the requester for one request.
+
+        `place` numbers its connection, and the request on that. `hold` charges bytes until the request ends.
+        """
 
     async def on_tcp(self) -> None:
         """Note the use of TCP, before the process learns of its outcome."""
@@ -236,12 +241,15 @@ class _GuestSocket:
         http = network.tls_work.charged(network.http)
         requests = itertools.count()
 
+        def hold(size: int) -> None:
+            stream.body_bytes += size
+
         def on_request() -> Requester | None:
             network.count_request()
             if network.journal is None:
                 return None
             return network.journal.requester(
-                http, f"{self._number}.{next(requests)}", lambda: self.closed_by_guest
+                http, f"{self._number}.{next(requests)}", lambda: self.closed_by_guest, hold
             )
 
         await serve(stream, http, host, port, on_request, network.tls_requests)

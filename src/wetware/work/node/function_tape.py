@@ -14,7 +14,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import os
+import time
 from itertools import batched
 from typing import TYPE_CHECKING, Final
 
@@ -38,6 +40,8 @@ SEED_BYTES: Final = 32
 MAX_REQUEST_BYTES: Final = 256 << 10
 MAX_TEXT_LENGTH: Final = 300
 CALLS_PER_PART: Final = 1000
+RESPONSE_WAIT_SECONDS: Final = 3.0
+"""How long after its replay a cancellation waits for the function to ask for a stored response."""
 
 
 class FunctionTape(HostObject_Server):
@@ -67,6 +71,7 @@ class FunctionTape(HostObject_Server):
         self._parts: list[tuple[str, str]] = []  # in reverse; a chunk's key, or the JSON of calls
         self._sealed_seed = ""  # until a chunk has it
         self._is_busy = self._drops_requests = False
+        self._cancels_after = math.inf
         self.volumes: list[str] = []
         self.was_stopped = False
         self.replay_ended = asyncio.Event()
@@ -101,10 +106,10 @@ class FunctionTape(HostObject_Server):
             case TapeRequest.STOP:
                 await journal.stop_tape(text[:MAX_TEXT_LENGTH])
             case TapeRequest.DIFFER:
-                # Not every use of a volume is noticed.
-                await journal.differ(text[:MAX_TEXT_LENGTH], may_differ=bool(self.volumes))
+                await journal.differ(text[:MAX_TEXT_LENGTH])
         if request in (TapeRequest.END_REPLAY, TapeRequest.DIFFER):
             self.replay_ended.set()
+            self._cancels_after = min(self._cancels_after, time.monotonic() + RESPONSE_WAIT_SECONDS)
         return await self.status()
 
     async def wait_for_replay(self) -> bool:
@@ -117,17 +122,19 @@ class FunctionTape(HostObject_Server):
     async def status(self) -> TapeStatus:
         """Return what the function must know now."""
         journal, is_cancelled = self._journal, await self._is_cancelled()
+        # The cleanup must know of a request that has completed.
+        is_early = journal.has_response_beyond_tape and time.monotonic() < self._cancels_after
         return {
             "space": journal.space_until_half_full,
             "is_stopped": not journal.is_recording,
-            "is_cancelled": is_cancelled,
+            "is_cancelled": is_cancelled and not is_early,
             # A save would give new keys to the calls that an earlier attempt has made after this point.
             "may_save": not (is_cancelled or journal.is_cleanup or journal.is_behind),
         }
 
     async def _start(self) -> TapeStart:
         journal = self._journal
-        journal.has_tape = True
+        journal.has_tape, journal.may_differ = True, bool(self.volumes)  # not every use of one is noticed
         if journal.is_behind:
             await journal.stop_tape("an attempt without a record of its inputs has begun the turn")
         seed = await self._read_seed()

@@ -8,7 +8,8 @@ Invariants:
 3. A replay gets the same pieces, so the proxy writes the same bytes. After the last stored one, the
    connection fails.
 4. During a replay, a request without a stored response waits. It is dropped if the function has closed
-   its socket by then, or is about to be cancelled.
+   its socket by then, or is about to be cancelled. One in the place of another is a difference.
+5. The sender is charged for each buffer of a response.
 
 Tests: `tests/work/test_function_tape.py`.
 """
@@ -60,14 +61,17 @@ class JournaledHttp:
     def __init__(self, journal: CallJournal, tape: FunctionTape, turn: int) -> None:
         self._journal, self._tape, self._turn = journal, tape, turn
 
-    def requester(self, http: Requester, place: str, is_closed: Callable[[], bool]) -> Requester:
+    def requester(
+        self, http: Requester, place: str, is_closed: Callable[[], bool], hold: Callable[[int], None]
+    ) -> Requester:
         """Return the requester for one request."""
 
         async def wait_for_replay() -> None:
             if not await self._tape.wait_for_replay() or is_closed():
                 await asyncio.Event().wait()  # until the socket is closed
 
-        return Requester(hook_of(_Request(self._journal, http, f"{self._turn}.{place}", wait_for_replay)))
+        place = f"http.{self._turn}.{place}."
+        return Requester(hook_of(_Request(self._journal, http, place, wait_for_replay, hold)))
 
     async def on_tcp(self) -> None:
         """Note that the function has used a TCP connection."""
@@ -78,9 +82,20 @@ class _Request(Requester_Server):
     """Sends one request of the proxy, unless its response is stored."""
 
     def __init__(
-        self, journal: CallJournal, http: Requester, place: str, before_sending: Callable[[], Awaitable[None]]
+        self,
+        journal: CallJournal,
+        http: Requester,
+        place: str,
+        before_sending: Callable[[], Awaitable[None]],
+        hold: Callable[[int], None],
     ) -> None:
         self._journal, self._http, self._place, self._before_sending = journal, http, place, before_sending
+        self._hold, self._held = hold, 0
+
+    def _charge(self, buffer: bytes | memoryview) -> None:
+        """Charge the largest buffer so far: as it has come, as it is stored, and as it is passed on."""
+        self._hold(3 * max(len(buffer) - self._held, 0))
+        self._held = max(len(buffer), self._held)
 
     async def get(self, **_unused: object) -> NoReturn:
         raise FailedError("the proxy uses only `request`")
@@ -94,7 +109,9 @@ class _Request(Requester_Server):
         journal = self._journal
 
         async def send() -> Requester_Response:
-            return (await self._http.request(request=request)).response
+            response = (await self._http.request(request=request)).response
+            self._charge(response.body)
+            return response
 
         if request.source:
             await self._before_sending()
@@ -103,15 +120,17 @@ class _Request(Requester_Server):
         headers = [(each.key, each.value) for each in request.headers]
         digest = blake2b(ascii((request.method, request.url, headers)).encode(), digest_size=16)
         digest.update(request.body)
-        name, label = f"http.{self._place}.{digest.hexdigest()}", request.method
+        name, label = self._place + digest.hexdigest(), request.method
         with suppress(ValueError):  # the requester reports an invalid URL
             label += f" {urlsplit(request.url).hostname}"
         upstream: _Upstream | None = None
+        is_repeatable = request.method in ("GET", "HEAD")
 
         async def send_for_head() -> ReplyFields:
             nonlocal upstream
             response = await send()
-            body = bytes(response.body) if len(response.body) <= MAX_BODY_IN_HEAD_BYTES else b""
+            is_digested = is_repeatable and len(response.body) >= journal.space_until_half_full
+            body = b"" if is_digested or len(response.body) > MAX_BODY_IN_HEAD_BYTES else bytes(response.body)
             upstream = _Upstream(response, skipped=len(body))
             # Its own name keeps the pieces apart from those of an attempt whose head could not be stored.
             rest = os.urandom(8).hex() if response.rest or len(body) < len(response.body) else ""
@@ -120,6 +139,15 @@ class _Request(Requester_Server):
 
         if not journal.has_reply(name):
             await self._before_sending()
+            # The guest notices this itself, unless the crash came before its tape had that request.
+            if (
+                journal.is_recording
+                and not journal.is_cleanup
+                and (other := journal.label_of_any_reply(self._place))
+            ):
+                await journal.differ(
+                    f"sends {label} with other content where the interrupted attempt sent {other}"
+                )
         head = await journal.call(name, label, send_for_head, mark=HTTP_MARK)
         try:
             status, error, listed, rest = json.loads(head["message"])
@@ -134,9 +162,10 @@ class _Request(Requester_Server):
                 f"http.{rest!s:.16}",
                 bytes(head["result"]),
                 upstream,
-                send if request.method in ("GET", "HEAD") else None,
+                send if is_repeatable else None,
                 label,
                 int(length) if length.isdecimal() and len(length) < 20 else None,
+                self._charge,
             )
         return cast("Requester_RequestResults_Fields", {"response": response})
 
@@ -166,9 +195,10 @@ class _Body(ByteSource_Server):
         send_again: Callable[[], Awaitable[Requester_Response]] | None,
         label: str,
         length: int | None,
+        charge: Callable[[bytes], None],
     ) -> None:
         self._journal, self._name, self._label, self._length = journal, name, label, length
-        self._upstream, self._send_again = upstream, send_again
+        self._upstream, self._send_again, self._charge = upstream, send_again, charge
         self._is_new = upstream is not None
         self._digest, self._size = blake2b(start), len(start)
         self._pieces, self._unread, self._has_ended = 0, b"", False
@@ -184,6 +214,7 @@ class _Body(ByteSource_Server):
         return {"content": content}
 
     def _count(self, piece: bytes) -> bytes:
+        self._charge(piece)
         self._digest.update(piece)
         self._size += len(piece)
         return piece
