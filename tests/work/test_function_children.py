@@ -3,20 +3,26 @@
 import asyncio
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from memory_cluster import WAIT_SECONDS
+from waiting import until
 
 from wetware import Cluster, Node
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.errors import BrokenError
+from wetware.errors import BrokenError, LimitError
 from wetware.process.reasons import Killed
+from wetware.work import function_children
 from wetware.work.core.functions import Function
 from wetware.work.core.records import RecordKey
 from wetware.work.function_children import Parent
 from wetware.work.functions import Functions
+from wetware.work.node import function_turn, turn_children
 from wetware.work.node.claimer import Claimer
+from wetware.work.node.function_runner import FunctionRunner
+from wetware.work.node.function_turn import FunctionTurn
 from wetware.work.node.turn_children import TurnChildren
 
 pytestmark = PYTHON_GUESTS
@@ -159,6 +165,114 @@ async def test_next_attempt_cancels_the_children_that_a_lost_one_has_not_reached
     await assert_killed(functions, "parent", "a", "b")
 
 
+@pytest.mark.slow
+async def test_no_attempt_can_find_the_end_of_a_child_in_the_journal_before_its_cancellation(
+    functions, monkeypatch
+):
+    cancel_children, completed = Claimer.cancel_children, []
+
+    async def cancel_slowly(claimer, place):
+        await cancel_children(claimer, place)
+        if place.key == "parent":
+            await functions.wait("child")
+            await asyncio.sleep(0.3)
+            completed.extend(each.call for each in (await functions.details("parent")).calls)
+
+    monkeypatch.setattr(Claimer, "cancel_children", cancel_slowly)
+    code = "try:\n await functions.wait('child')\nfinally:\n print((await functions.wait('child'))['ok'])"
+    await functions.start("run", starting("child") + code, name="parent")
+    await suspended(functions, "child")
+    await until(lambda: functions.state("parent"), lambda state: state.lines)
+    await functions.cancel("parent")
+    assert (await functions.wait("parent")).stdout == "False\n"
+    assert completed == ["functions.start"]
+
+
+@pytest.mark.slow
+async def test_cleanup_that_starts_at_a_blocking_request_keeps_the_functions_that_it_starts(
+    functions, records, monkeypatch
+):
+    async def catch_up(turn, _python, *, has_run):
+        if turn._place.key == "parent" and turn._must_end() and not turn.journal.is_cleanup:
+            turn._cancellation.start_catching_up()
+            assert turn._cancellation.on_blocking_request()
+
+    await functions.start("run", f"{starting('child')}{WAIT}\n{starting('undo')}", name="parent")
+    await suspended(functions, "parent")
+    monkeypatch.setattr(FunctionTurn, "_cancels_by_tape", False)
+    monkeypatch.setattr(FunctionTurn, "_catch_up_if_cancelled", catch_up)
+    task = Function.read((await records.get("function/parent")).value)
+    await records.commit(put={f"cancel/parent/{task.instance_id}": b"", "answer/parent/1": b"null"})
+    await assert_killed(functions, "child")
+    await functions.wait("parent")
+    await assert_unaffected(functions, "undo")
+
+
+@pytest.mark.slow
+async def test_links_count_only_for_the_function_that_made_them_and_are_swept(
+    functions, records, monkeypatch
+):
+    await functions.start("run", starting("child") + WAIT, name="parent")
+    await suspended(functions, "parent", "child")
+    # A client of 0.5.0 removes the parent, and starts a namesake.
+    await records.put("digest/parent", (await records.get("digest/parent")).value)
+    await functions.cancel("parent")
+    await assert_killed(functions, "parent")
+    await records.put("child/removed/child", b"")
+    monkeypatch.setattr(
+        FunctionRunner, "_next_sweep", property(lambda _: 0.0, lambda *_: None), raising=False
+    )
+    await assert_unaffected(functions, "child")
+    assert await keys(records, "child/") == []
+
+
+@pytest.mark.slow
+async def test_links_to_finished_children_are_deleted_within_a_turn(functions, records, monkeypatch):
+    monkeypatch.setattr(turn_children, "STARTS_PER_SWEEP", 1)
+    code = starting("first", "") + "await functions.wait('first')\n" + starting("second")
+    await functions.start("run", code + "await functions.wait('second')", name="parent")
+    await suspended(functions, "second")
+    assert await keys(records, "child/parent/") == ["second"]
+
+
+@pytest.mark.slow
+async def test_function_whose_last_wait_is_unknown_fails_instead_of_moving_answers(functions, monkeypatch):
+    monkeypatch.setattr(function_turn, "LAST_WAIT_SNIPPET", "1 / 0")
+    await functions.start("run", "expect(); continue_as_new('')", name="f")
+    assert "ZeroDivisionError" in (await functions.wait("f")).stderr
+
+
+@pytest.fixture
+async def cancelled_parent(functions, records):
+    """Provide the attempt of a parent whose node has not noticed its cancellation."""
+    task = Function(started=1.0, unique=True, begun=1, where=["gpu=yes"])
+    await records.commit(put={"function/parent": task.content(), f"cancel/parent/{task.instance_id}": b""})
+    return Functions(functions._access, parent=Parent("parent", await records.put("attempts/parent", b"")))
+
+
+async def test_cancelled_parent_starts_no_child_while_it_is_removed(functions, cancelled_parent, monkeypatch):
+    async def start_late(*_):
+        monkeypatch.undo()
+        with pytest.raises(BrokenError, match="has ended"):
+            await cancelled_parent.start("run", WAIT, name="child")
+
+    monkeypatch.setattr("wetware.work.functions.delete_messages", start_late)
+    await functions.remove("parent")
+
+
+async def test_cancelled_parent_is_not_removed_if_its_children_cannot_be_cancelled(
+    functions, cancelled_parent, monkeypatch
+):
+    async def refuse(*_):
+        raise LimitError("the quota is full")
+
+    await cancelled_parent.start("run", WAIT, name="child")
+    monkeypatch.setattr(function_children, "cancel_children", refuse)
+    with pytest.raises(LimitError):
+        await functions.remove("parent")
+    assert await functions.cancel("parent") == 1
+
+
 async def test_attempt_that_has_lost_its_claim_starts_no_child(functions, records):
     fence = await records.put("attempts/parent", b"")
     await records.put("attempts/parent", b"")
@@ -179,11 +293,12 @@ async def test_cancellation_waits_for_a_start_in_progress_and_refuses_later_ones
         await may_end.wait()
         events.append("started")
 
-    children = TurnChildren(FakeClaimer(), RecordKey("", "", "parent"), 1)
+    children = TurnChildren(SimpleNamespace(claimer=FakeClaimer()), RecordKey("", "", "parent"), 1, None)
     tasks = [asyncio.create_task(children.start(send)), asyncio.create_task(children.cancel())]
     await asyncio.sleep(0)
     with pytest.raises(ValueError, match="was cancelled"):
         await children.start(send)
     may_end.set()
     await asyncio.gather(*tasks)
-    assert (events, children.is_cleaning_up) == (["started", "cancelled"], True)
+    await children.cancel()
+    assert events == ["started", "cancelled"]

@@ -5,6 +5,7 @@ Invariants:
 1. A child's start writes the link `child/PARENT/CHILD` in the same transaction. A link counts only while the
    child's record has its version as `created`: so across `continue_as_new`, but not for a later namesake.
 2. Links belong to the parent's name. They outlast its failure, a retry and a successor, but not its end.
+   0.5.0 leaves them behind, so a link is void if it is older than `digest/PARENT`, which a start writes.
 3. One transaction cancels a child and deletes its link, so anyone can repeat an interrupted pass.
 4. A parent must not see its child's end before its own `CancelledError`, or it would go on without it.
    So only its node cancels the children of a running function (`node/turn_children.py`).
@@ -15,16 +16,16 @@ Tests: `tests/work/test_function_children.py`.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from itertools import batched
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.errors import LimitError, LocalError
+from wetware.errors import LocalError
 from wetware.work.core.functions import (
     ATTEMPTS_PREFIX,
     CANCEL_PREFIX,
     CHILD_PREFIX,
+    DIGEST_PREFIX,
     FUNCTION_PREFIX,
     Function,
 )
@@ -65,18 +66,22 @@ async def has_children(store: Store, name: str) -> bool:
     return bool((await store.capability.list(prefix=f"{CHILD_PREFIX}{name}/", limit=1)).items)
 
 
-async def pass_on_cancellation(store: Store, name: str, *, even_if_running: bool = False) -> None:
+async def pass_on_cancellation(store: Store, name: str, *, ends_it: bool = False) -> None:
     """Cancel the children of a function that is cancelled or past its `execution_timeout`, for a client.
 
     The function's node does that too, but the function may wait for a node, or be about to be replaced.
+    With `ends_it`, the caller will remove or restart it. Its attempt then first loses its claim, so that it
+    starts no further child, and gets no further reply.
     """
-    if not await has_children(store, name) or (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is None:
+    found = await store.get(f"{FUNCTION_PREFIX}{name}")
+    if found is None or (task := _readable(found)) is None or (task.holder and not ends_it):
         return
-    if (task := _readable(found)) is None or (task.holder and not even_if_running):
+    if not (task.has_expired(time.time()) or await store.get(f"{CANCEL_PREFIX}{name}/{task.instance_id}")):
         return
-    if task.has_expired(time.time()) or await store.get(f"{CANCEL_PREFIX}{name}/{task.instance_id}"):
-        with contextlib.suppress(LimitError):  # a full quota must not prevent the request itself
-            await cancel_children(store, name)
+    while ends_it and (claim := await store.get(f"{ATTEMPTS_PREFIX}{name}")):
+        if await store.commit(expect={claim.key: claim.version}, put={claim.key: claim.value}):
+            break
+    await cancel_children(store, name)
 
 
 async def cancel_children(store: Store, name: str, *, queue: str = "") -> None:
@@ -86,9 +91,10 @@ async def cancel_children(store: Store, name: str, *, queue: str = "") -> None:
     """
     parents = [name]
     while parents:
-        links = [
-            item._replace(value=b"") async for item in store.items(f"{queue}{CHILD_PREFIX}{parents.pop()}/")
-        ]
+        parent = parents.pop()
+        links = [item._replace(value=b"") async for item in store.items(f"{queue}{CHILD_PREFIX}{parent}/")]
+        if links and (start := await store.get(f"{queue}{DIGEST_PREFIX}{parent}")):
+            links = [link for link in links if link.version > start.version]
         for batch in batched(links, _CONCURRENT_CANCELLATIONS, strict=False):
             idle = await asyncio.gather(*(_cancel_child(store, queue, link) for link in batch))
             parents += filter(None, idle)

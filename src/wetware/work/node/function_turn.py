@@ -230,11 +230,15 @@ class FunctionTurn(TurnRecords):
         if not (self._cancels_by_tape and self._must_end()):
             return False
         if self._cancellation.phase is Phase.RUNNING:
-            await self._children.cancel()
             self._cancellation.start_catching_up(holds_calls=False)
         if self._cancellation.phase is Phase.CATCHING_UP and self._tape.replay_ended.is_set():
-            self._cancellation.start_cleanup()
+            await self._start_cleanup()
         return True
+
+    async def _start_cleanup(self) -> None:
+        self._cancellation.start_cleanup()
+        with self.journal.waiting_for_reply(is_awaited=False):  # which extends the time for cleanup
+            await self._children.cancel()
 
     async def _resolve_session_and_spec(self) -> tuple[AccountSession, Options]:
         """Return the account's session and the options of the function's interpreter."""
@@ -329,9 +333,7 @@ class FunctionTurn(TurnRecords):
                 self._note_calls_without_cleanup()
                 cancelled = self._cancellation.phase is Phase.CLEANING_UP and "CancelledError" in last.stderr
                 if last.ok and isinstance(sent.get("successor"), list):
-                    count = plain_field(await self._run_snippet(python, LAST_WAIT_SNIPPET, {}))
-                    self._last_wait = max(self._last_wait, parse_wait_number(f"{count!s:.10}"))
-                    await self._continue_as_new(sent["successor"])
+                    await self._continue_as_new(python, sent["successor"])
                 else:
                     await self._end_or_hand_over(Killed() if cancelled else last.reason, last)
                 return
@@ -400,6 +402,8 @@ class FunctionTurn(TurnRecords):
         idle_seconds = report.until - time.time() if report.rests else 0.0
         has_answer = self._runner.has_answer(self._place, task)
         if cancellation.phase is Phase.CLEANING_UP:
+            await self._children.cancel()  # in case a blocking request has started the cleanup
+            self._children.may_show_ends.set()
             if report.is_checkpoint:
                 self._checkpoint_problem = "it was cancelled, and cleanup is never saved"
         elif self._cancels_by_tape:
@@ -441,8 +445,7 @@ class FunctionTurn(TurnRecords):
             answers[TAPE_STATUS] = await self._tape.status()
         is_due = self._cancellation.phase in (Phase.RUNNING, Phase.CAUGHT_UP) and self._must_end()
         if is_due and not self._cancels_by_tape:
-            await self._children.cancel()
-            self._cancellation.start_cleanup()
+            await self._start_cleanup()
             if task is None:
                 await self.journal.mark_cancelled_at_start()
             return await self._run_snippet(python, CANCEL_SNIPPET, {"__answers": answers})
@@ -606,8 +609,13 @@ class FunctionTurn(TurnRecords):
             await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
         return False
 
-    async def _continue_as_new(self, arguments: list[object]) -> None:
+    async def _continue_as_new(self, python: Session, arguments: list[object]) -> None:
         """Replace this execution with its successor, waiting if there is no space for that."""
+        counted = await self._run_snippet(python, LAST_WAIT_SNIPPET, {})
+        if not counted.ok:  # with a guess, the successor could get an answer that was meant for another wait
+            await self._end_or_hand_over(counted.reason, counted)
+            return
+        self._last_wait = max(self._last_wait, parse_wait_number(f"{plain_field(counted)!s:.10}"))
         for attempt in itertools.count():
             if self._must_end():
                 await self.end(Killed())

@@ -110,10 +110,10 @@ class TurnRecords:
         self._deadlines = WaitDeadlines()  # as they are stored
         self._identity = place._replace(key=task.answer_address_prefix(place.key))
         self._keys = CallKeys(self._identity, task.turn, None, 0.0)
-        self._children = TurnChildren(self._claimer, place, self._fence)
         self._undone_by: str | None = None  # see `Compensation.call`; None if that is unknown
         self._delivered: set[int] = set()  # the numbers of the answers that this attempt has received
         self.journal = CallJournal(runner, place, task, self._fence, self._store_warning)
+        self._children = TurnChildren(runner, place, self._fence, self.journal)
 
     def _carried_keys_key(self, turn: int) -> str:
         return self._answer_key(f"{CARRIED_KEYS_PREFIX}{turn}", early=True)
@@ -431,7 +431,8 @@ class TurnRecords:
         if is_final and not self._runner.is_cancelled(place, self._task):
             timeout = self._definition.timeout
             reason = Limit(EXECUTION_TIMEOUT, None, timeout if 0 < timeout < 1e11 else None)
-        if is_final and reason != Exited(0):  # a function that has returned has escaped its cancellation
+        # A function that has returned before its `CancelledError` has escaped its cancellation.
+        if self.journal.is_cleanup or (is_final and reason != Exited(0)):
             await self._children.cancel()
         self._runner.ending.add(place)
         whole = replaced(

@@ -129,6 +129,19 @@ class _FunctionsOfParent(FunctionsObject):
             return await super().start(function, *arguments, name=name)
         return await self._children.start(partial(self._linking.start, function, *arguments, name=name))
 
+    async def states(self, after: str = "") -> list[dict[str, object]]:
+        return await self._in_order(await super().states(after))
+
+    async def result(self, name: str) -> dict[str, object] | None:
+        return await self._in_order(await super().result(name))
+
+    async def wait(self, name: str) -> dict[str, object] | None:
+        return await self._in_order(await super().wait(name))
+
+    async def _in_order(self, found: T) -> T:
+        await self._children.may_show_ends.wait()
+        return found
+
 
 async def _forward_to_store(server: _GrantedStore, params: MessageReader, context: Context) -> None:
     context.tail_call(server.store, context.interface_id, context.method_id, params)

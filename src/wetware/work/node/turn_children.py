@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from wetware.work.function_children import Parent
 
@@ -11,9 +11,13 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.work.core.records import RecordKey
-    from wetware.work.node.claimer import Claimer
+    from wetware.work.node.call_journal import CallJournal
+    from wetware.work.node.function_runner import FunctionRunner
 
 __all__ = ["TurnChildren"]
+
+STARTS_PER_SWEEP: Final = 64
+"""The number of starts after which the links to finished children are deleted. That visits all links."""
 
 
 class TurnChildren:
@@ -21,33 +25,49 @@ class TurnChildren:
 
     Attributes:
         parent: identifies the attempt.
-        is_cleaning_up: whether the children were cancelled. Later ones belong to the cleanup, and stay.
+        may_show_ends: cleared from the children's cancellation until the parent's next report. Otherwise the
+            journal could store a child's end, and a replay would deliver that before the `CancelledError`.
     """
 
-    def __init__(self, claimer: Claimer, place: RecordKey, fence: int) -> None:
+    def __init__(self, runner: FunctionRunner, place: RecordKey, fence: int, journal: CallJournal) -> None:
         self.parent = Parent(place.key, fence)
-        self.is_cleaning_up = False
-        self._claimer = claimer
+        self.may_show_ends = asyncio.Event()
+        self.may_show_ends.set()
+        self._runner = runner
         self._place = place
-        self._is_cancelled = False
+        self._journal = journal
+        self._accepts_starts = True
+        self._are_cancelled = False
+        self._start_count = 0
         self._starts: set[asyncio.Future[None]] = set()
+
+    @property
+    def is_cleaning_up(self) -> bool:
+        """Whether the parent has its cancellation. The functions that it starts now are not its children."""
+        return self._journal.is_cleanup
 
     async def start(self, send: Callable[[], Awaitable[str]]) -> str:
         """Start a child with `send`. Raises `ValueError`, whose message a guest gets, if it is too late."""
-        if self._is_cancelled:
+        if not self._accepts_starts:
             raise ValueError("cannot start a child, since this function was cancelled: pass detached=True")
         ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._starts.add(ended)
+        self._start_count += 1
         try:
+            if not self._start_count % STARTS_PER_SWEEP:
+                await self._runner.forget_ended_children(self._place)
             return await send()
         finally:
             self._starts.discard(ended)
             ended.set_result(None)
 
     async def cancel(self) -> None:
-        """Cancel the children. The function must not run again until it gets its `CancelledError`."""
-        self._is_cancelled = True
+        """Cancel the children once, when the parent's cleanup starts, or when it ends without one."""
+        if self._are_cancelled:
+            return
+        self._accepts_starts = False
+        self.may_show_ends.clear()
         if self._starts:
             await asyncio.wait(self._starts)
-        await self._claimer.cancel_children(self._place)
-        self.is_cleaning_up = True
+        await self._runner.claimer.cancel_children(self._place)
+        self._are_cancelled = True
