@@ -71,24 +71,64 @@ async def old_node_alone(envs, folder):
             yield client
 
 
-async def test_old_node_finishes_a_function_that_a_current_node_has_suspended(envs, tmp_path):
-    async with current_node_that_writes(envs, tmp_path) as client:
-        await client.functions.start(ORDER, "tea", name="f", call_timeout="1m", execution_timeout="1d")
-        written = await until(
-            lambda: client.functions.state("f"),
-            lambda state: state.state == "waiting" and state.asks,
-            seconds=10 * TIMEOUT_SECONDS,
-        )
+async def suspended(functions, name, number=1):
+    return await until(
+        partial(functions.state, name),
+        lambda state: state.state == "waiting" and any(each.endswith(f"/{number}") for each in state.asks),
+        seconds=10 * TIMEOUT_SECONDS,
+    )
+
+
+async def test_old_node_leaves_a_current_interpreter_alone_while_an_old_client_controls_it(envs, tmp_path):
+    source = ORDER.replace("    return", "    try: return") + "\n    finally: print('cleaned')"
+    names = "answered", "cancelled"
+    with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data") as new:
+        async with client_of(new, tmp_path) as client:
+            for name in names:
+                await client.functions.start(source, "tea", name=name, execution_timeout="1d")
+            written = [await suspended(client.functions, name) for name in names]
+        assert new.stop() == 0
     async with old_node_alone(envs, tmp_path) as client:
-        [listed] = json.loads(ww(envs[0], "function", "ls", "--json"))["functions"]
-        assert (listed["name"], listed["state"], listed["asks"]) == (
-            "f",
-            "waiting",
-            json.loads(json.dumps(written.asks)),
-        )
-        ww(envs[0], "function", "answer", "f/1", "7")
+        listed = json.loads(ww(envs[0], "function", "ls", "--json"))["functions"]
+        assert [(each["name"], each["state"], each["asks"]) for each in listed] == [
+            (each.name, "waiting", json.loads(json.dumps(each.asks))) for each in written
+        ]
+        records = (await client.reached()).work
+        before = [await records.get(f"functions/function/{name}") for name in names]
+        ww(envs[0], "function", "answer", "answered/1", "7")
+        ww(envs[0], "function", "cancel", "cancelled")
+        for name in names:
+            await until(
+                partial(client.functions.state, name), lambda state: "needs wetware 0.6" in str(state.stays)
+            )
+        assert [await records.get(f"functions/function/{name}") for name in names] == before
+    with NodeProcess(envs[1], *LOOPBACK, "--data", tmp_path / "data") as new:
+        async with client_of(new, tmp_path) as client:
+            results = [await client.functions.wait(name) for name in names]
+    assert [each.value for each in results] == [["tea", 7], None], results
+    assert [each.stdout for each in results] == ["ordered\ncleaned\n"] * 2
+
+
+async def test_old_node_finishes_its_function_after_a_turn_on_a_current_node(envs, tmp_path):
+    source = """
+async def f():
+    item = await expect()
+    await functions.start("order", item, name="child")
+    return [item, await expect()]"""
+    with NodeProcess(envs[0], *LOOPBACK, "--data", tmp_path / "data") as old:
+        async with client_of(old, tmp_path) as client:
+            await client.functions.register(ORDER)
+            options = {"capabilities": {"functions": client.functions}, "call_timeout": "1m"}
+            await client.functions.start(source, name="f", execution_timeout="1d", **options)
+            await suspended(client.functions, "f")
+        assert old.stop() == 0
+    async with current_node_that_writes(envs, tmp_path) as client:
+        await client.functions.answer("f/1", "tea")
+        await suspended(client.functions, "f", 2)
+    async with old_node_alone(envs, tmp_path) as client:
+        ww(envs[0], "function", "answer", "f/2", "7")
         result = await client.functions.wait("f")
-        assert (result.value, result.stdout) == (["tea", 7], "ordered\n"), result
+        assert result.value == ["tea", 7], result
 
 
 async def test_old_node_applies_the_call_timeout_of_work_that_a_current_client_has_stored(envs, tmp_path):
@@ -101,33 +141,6 @@ async def test_old_node_applies_the_call_timeout_of_work_that_a_current_client_h
         await (jobs := await client.jobs("calls")).resume()
         result = await jobs.result("a", wait="8m")  # the default timeout is longer
         assert "'cluster/absent' has no provider" in result.stderr, result
-
-
-@pytest.mark.nightly
-async def test_old_node_finishes_a_parent_with_an_inherited_answer_and_its_child(envs, tmp_path):
-    source = """
-async def parent(is_first):
-    if is_first:
-        await expect()
-        await functions.start("order", "tea", name="child")
-        continue_as_new(False)
-    return [await expect(), await expect("last")]"""
-    async with current_node_that_writes(envs, tmp_path) as client:
-        functions = client.functions
-        await functions.register(ORDER)
-        await functions.start(source, True, name="parent", capabilities={"functions": functions})
-        for number in 2, 1:
-            await functions.answer(f"parent/{number}", number)
-        for name, what in ("parent", "last"), ("child", ""):
-            await until(
-                partial(functions.state, name),
-                lambda state, what=what: state.state == "waiting" and ("", what) in state.asks.values(),
-                seconds=10 * TIMEOUT_SECONDS,
-            )
-    async with old_node_alone(envs, tmp_path) as client:
-        for address, value in ("parent/2", [2, 7]), ("child/1", ["tea", 7]):
-            await client.functions.answer(address, 7)
-            assert (await client.functions.wait(address.partition("/")[0])).value == value
 
 
 class Tally:

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 import threading
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -13,6 +14,7 @@ from versions import (
     LOOPBACK,
     PREVIOUS_RELEASE,
     ROOT,
+    TIMEOUT_SECONDS,
     NodeProcess,
     checkout_or_skip,
     client_of,
@@ -20,6 +22,7 @@ from versions import (
     run_program,
     ww,
 )
+from waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
 
@@ -54,7 +57,7 @@ def name_server(name, arrivals):
     ("entry", "keeper"), [("old", "new"), pytest.param("new", "old", marks=pytest.mark.nightly)]
 )
 async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keeper, tmp_path):
-    """Work is submitted through `entry`; `keeper` holds the store, and finishes the functions."""
+    """Work is submitted through `entry`; `keeper` holds the store, and finishes the functions that it can."""
     envs = {
         "old": environment(checkout_or_skip(PREVIOUS_RELEASE), tmp_path),
         "new": environment(ROOT, tmp_path),
@@ -85,11 +88,19 @@ async def test_old_and_new_nodes_share_jobs_and_suspended_functions(entry, keepe
             states = [state async for state in functions.states()]
             for state in states:
                 await functions.answer(f"{state.name}/1", "go")
+            if keeper == "old":  # it must first finish its own, and leave the others to a current node
+                for state in states:
+                    await until(
+                        partial(functions.state, state.name),
+                        lambda found: found.reason is not None or "needs wetware 0.6" in str(found.stays),
+                        seconds=10 * TIMEOUT_SECONDS,
+                    )
+                start("new", "--blobs", tmp_path / "blobs")
             results = [await functions.wait(each.name) for each in states]
         assert all(result.ok for result in results), results
         assert {tuple(result.value) for result in results} == {
             ("old", "go", keeper),
-            ("new", "go", keeper),
+            ("new", "go", "new"),
         }
 
 

@@ -17,7 +17,7 @@ from wetware.services.blobs.store import BlobInfo, BlobStore
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.session_format import PROTOCOL_VERSION, decode, encode
 from wetware.wasm.wasi2.interfaces import INTERFACES
-from wetware.work.core.functions import RUNTIME_VERSION
+from wetware.work.core.records import AttemptHistory
 
 WRITTEN = sorted(Path(__file__).parent.glob("session_v*"))
 TODAY = Path(__file__).parents[2] / "src/wetware/guest/runner/guest.wit"
@@ -46,7 +46,7 @@ def test_old_nodes_refuse_an_interpreter_that_imports_new_host_functions(written
     before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
     old_version = json.loads((written / "session.json").read_text())["speaks"]
     assert today.keys() <= before.keys() or old_version < PROTOCOL_VERSION
-    assert RUNTIME_VERSION >= PROTOCOL_VERSION
+    assert AttemptHistory(uses_frames=True).needs == {5: (0, 6)}[PROTOCOL_VERSION]
 
 
 def text_of(content):

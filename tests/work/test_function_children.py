@@ -239,7 +239,9 @@ async def test_links_to_finished_children_are_deleted_within_a_turn(functions, r
 async def test_function_whose_last_wait_is_unknown_fails_instead_of_moving_answers(functions, monkeypatch):
     monkeypatch.setattr(function_turn, "LAST_WAIT_SNIPPET", "1 / 0")
     await functions.start("run", "expect(); continue_as_new('')", name="f")
-    assert "ZeroDivisionError" in (await functions.wait("f")).stderr
+    result = await functions.wait("f")
+    assert not result.ok
+    assert "ZeroDivisionError" in result.stderr
 
 
 @pytest.fixture

@@ -20,8 +20,8 @@ Invariants:
    needs anything new from its host. A node refuses a session with a higher version than its own.
 3. A session records the version that its interpreter was built with, whichever node saves it. So a node of
    the previous release can still resume its own durable functions after a newer node has run them.
-4. Durable functions that start with a new interpreter are hidden from such a node by `RUNTIME_VERSION`
-   (`work/core/functions.py`), which must be raised together with `PROTOCOL_VERSION`.
+4. Such a node claims no durable function that has run with a new interpreter, because its `AttemptHistory`
+   (`work/core/records.py`) `needs` the new release. Raise that together with `PROTOCOL_VERSION`.
 """
 
 from __future__ import annotations

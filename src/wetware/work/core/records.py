@@ -261,6 +261,8 @@ class AttemptHistory(Record):
         priority, files, group: the job's priority, files and group, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
         instance: distinguishes a job's idempotency keys from those of its namesakes.
+        uses_frames: whether a function has run with an interpreter that 0.5.0 cannot host. The mark is here
+            because a node reads this record before each claim, whereas a client can do without it.
     """
 
     attempts: list[Any] = field(default_factory=list)
@@ -269,8 +271,14 @@ class AttemptHistory(Record):
     trace: str = ""
     group: str = ""
     instance: str = ""
+    uses_frames: bool = False
 
     _convert = staticmethod(old_records.attempts)
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 6) if self.uses_frames else None
 
 
 @dataclass(frozen=True, slots=True)

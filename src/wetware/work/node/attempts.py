@@ -40,7 +40,7 @@ def read_stored_attempts(item: Item | None) -> AttemptHistory:
     with ignoring_damage():
         runs = runs if item is None else AttemptHistory.read(item.value)
     attempts = [a for a in runs.attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)]
-    return AttemptHistory(attempts, trace=runs.trace, instance=runs.instance)
+    return AttemptHistory(attempts, trace=runs.trace, instance=runs.instance, uses_frames=runs.uses_frames)
 
 
 def mark_lost_attempts(runs: AttemptHistory) -> AttemptHistory:

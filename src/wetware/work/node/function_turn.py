@@ -654,5 +654,6 @@ class FunctionTurn(TurnRecords):
             return
         self._runner.postpone(self._place, error, self._check_can_start)
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
-        put = {str(self._place): task.content(), self._attempts_key: drop_last_attempt(self._runs).content()}
+        runs = replace(drop_last_attempt(self._runs), uses_frames=self._runs.uses_frames and task.has_run)
+        put = {str(self._place): task.content(), self._attempts_key: runs.content()}
         await self._claimer.write_when_possible({str(self._place): self._version}, put)

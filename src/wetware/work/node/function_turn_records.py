@@ -460,14 +460,15 @@ class TurnRecords:
             self._traced.ended(reason, ok=whole.ok)
         is_at_end = result is not None  # a function that was stopped may not have reached its stored replies
         runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
+        may_retry = not (is_final or read_result("", 0, content).ok)
         # `results` expects the attempts to precede the result.
-        put = {self._attempts_key: runs.content()}
+        put = {self._attempts_key: replace(runs, uses_frames=runs.uses_frames and may_retry).content()}
         history = replace(
             self._history_after_turn(error or "returned", keeps_journal=not is_at_end), ended=time.time()
         )
         put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, history.ended).content()
         kept = {self._history_key: history.content()}
-        if may_retry := not (is_final or read_result("", 0, content).ok):
+        if may_retry:
             kept[place.sibling(FAILED_PREFIX)] = self._task.content()
             if self._undone_by is not None:
                 key = self._answer_key(UNDONE_KEY, early=True)
