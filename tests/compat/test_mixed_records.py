@@ -23,7 +23,7 @@ from versions import (
 from waiting import until
 
 from wetware.base.versions import OutdatedNodesError
-from wetware.errors import LocalError
+from wetware.errors import LocalError, RemoteError
 from wetware.kept.client import RelayedSandbox
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), NEEDS_PYTHON_GUESTS]
@@ -207,7 +207,7 @@ async def test_old_node_reads_a_state_from_the_upgrade_and_refuses_a_later_one(e
             await orders["after"].pay()
 
 
-async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs, tmp_path):
+async def test_old_node_refuses_a_current_sandbox_and_leaves_it_intact(envs, tmp_path):
     async with current_node_that_writes(envs, tmp_path) as client:
         sandboxes = (await client.reached()).sandboxes
         box = RelayedSandbox(sandboxes[(await sandboxes.create()).id])  # it acknowledges no loss
@@ -222,6 +222,10 @@ async def test_old_node_wakes_a_current_sandbox_and_reports_its_lost_state(envs,
     async with old_node_alone(envs, tmp_path) as client:
         box = (await client.reached()).sandboxes[box.id]
         assert (await box.info()).losses == losses
+        with pytest.raises(RemoteError, match="a later version of wetware saved this session"):
+            await box.run("x")
+    async with current_node_that_writes(envs, tmp_path) as client:
+        box = (await client.reached()).sandboxes[box.id]
         assert (await box.run("[x, open('f').read()]")).value == [42, "kept"]
         assert list(box.losses) == list(losses)
 

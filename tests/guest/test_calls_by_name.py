@@ -1,12 +1,14 @@
 """A program calls its grants from any loop or thread, and stays controllable while it waits for its node."""
 
 import asyncio
+import concurrent.futures
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from waiting import until
 
 from wetware import Dir, Node, Proxy, exported, process_of
+from wetware.guest import granted
 from wetware.process.reasons import Killed
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.parametrize("isolation", ["shared", "process"])]
@@ -204,6 +206,28 @@ await burst(exported(callback)), begun
 
     result = await node.run(source, capabilities={"burst": burst, "echo": Host().echo}, isolation=isolation)
     assert result.value == ([*range(5)], [*range(5)]), result.stderr
+
+
+class Counter:
+    """Its methods block the loop while threads call the host."""
+
+    def __init__(self):
+        self.total = 0
+
+    def add(self, count):
+        before = self.total
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            self.total = before + sum(pool.map(asyncio.run, map(granted("echo"), [1] * count)))
+        return self.total
+
+    async def add_async(self, count):
+        return self.add(count)
+
+
+async def test_actor_takes_no_call_while_its_method_waits_for_threads_that_call(node, isolation):
+    async with await node.actor(Counter, capabilities={"echo": Host().echo}, isolation=isolation) as counter:
+        calls = [each(3) for each in (counter.add, counter.add_async) * 3]
+        assert await asyncio.gather(*calls) == [*range(3, 19, 3)]
 
 
 async def test_session_is_saved_and_forked_after_a_call(node, isolation):

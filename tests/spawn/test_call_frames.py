@@ -27,6 +27,7 @@ from wetware.base.values.raw_parts import restoring_call
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.frames import MAX_ARGUMENT_BYTES, OBJECT_INTERFACE, CallFrame
 from wetware.capnp.rpc.vat import Vat
+from wetware.capnp.wire.message_reader import Sender
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.calls import reply_forms
 from wetware.spawn.calls.exports import encode_call, encode_for, reply_of
@@ -260,6 +261,17 @@ async def test_data_frame_travels_as_its_columns(connected):
     assert (await store.echo(frame)).equals(frame)
 
 
+class Hoard:
+    def __init__(self):
+        self.kept = []
+
+    def make(self, size):
+        return {"content": bytes(size)}
+
+    def keep(self, content):
+        self.kept.append(content)
+
+
 VALUES = pytest.mark.parametrize(
     "values",
     [
@@ -329,6 +341,25 @@ async def test_burst_of_large_calls_between_actors_arrives_intact(node, isolatio
         await node.actor(Store, isolation=isolation) as second,
     ):
         assert await asyncio.gather(*(first.relay(second, each) for each in values)) == values
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_actor_returns_almost_a_third_of_its_free_memory(node):
+    async with await node.actor(Hoard, limits={"memory": "96M"}) as hoard:
+        assert await hoard.make(15 << 20) == {"content": bytes(15 << 20)}
+
+
+@NEEDS_PYTHON_GUESTS
+@pytest.mark.slow
+async def test_actor_ends_when_a_call_that_does_not_fit_closes_its_connection(node):
+    hoard = await node.actor(Hoard, limits={"memory": "64M"}, stderr="capture")
+    with contextlib.suppress(wetware.BrokenError):
+        for _ in range(32):
+            await hoard.keep(bytes(2_000_000))
+    process = wetware.process_of(hoard)
+    await process.monitor()
+    assert b"no call can reach it" in await process.stderr.read()
 
 
 @NEEDS_PYTHON_GUESTS
@@ -452,7 +483,8 @@ async def test_caller_pays_for_packing_a_large_result_once(is_async, monkeypatch
     async with Vat() as own, Vat(Proxy(exported(later if is_async else lambda: rows))) as other:
         near, far = own.connect_memory(other)
         near.link.peer.ask_for_frames()
-        far.link.peer.connection.answers.sender.on_cpu = charges.append
+        far.link.peer.connection.answers.sender = sender = Sender(1000)
+        sender.on_cpu = charges.append
         hook = hook_of(near.bootstrap())
         await until(lambda: hook.resolved().takes_frames())
         assert await proxy_of(HostObject(hook.resolved()))() == rows

@@ -127,6 +127,10 @@ async def _exit_from_method(end: SystemExit) -> None:
         THIS_ACTOR.check_not_ending()
 
 
+def _exit_unreachable(_closed: object) -> None:
+    _exit(SystemExit("the actor has ended, because its connection has closed and no call can reach it"))
+
+
 def _exit(end: SystemExit) -> None:
     """Run the `atexit` functions, and end the process. The usual end would first wait for all threads."""
     code = exit_code(end)
@@ -145,7 +149,10 @@ async def serve() -> None:
             await asyncio.wait_for(loader.is_loaded.wait(), LOAD_TIMEOUT_SECONDS)
         except TimeoutError:
             sys.exit("the creator of this actor has not started it")
+        closed = host.connection.link.closed  # as when a call did not fit into the memory
+        closed.add_done_callback(_exit_unreachable)
         await loader.stopped.wait()
+        closed.remove_done_callback(_exit_unreachable)
         host._offers = False  # noqa: SLF001 - withdrawing them before the exit would take two round trips
 
 

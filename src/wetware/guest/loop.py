@@ -252,7 +252,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
             if first is not None:
                 first()
             while True:
-                self._host.wait(0)  # it reports the other events again when the loop continues
+                self.poll_connection(0)
                 handles = [each for each in tuple(ready) if is_selected(each._callback)]  # noqa: SLF001 - as above
                 if not handles:
                     return

@@ -19,6 +19,7 @@ from asyncio.events import Handle
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.steps import Place
 from wetware.guest import host, threads
 
 if TYPE_CHECKING:
@@ -40,6 +41,8 @@ _RPC_MODULE_PREFIXES: Final = (
     "wetware.guest.blocking_calls",
 )
 """The modules whose code changes the state of the RPC connection, or of a relayed call."""
+_METHOD_CALLER: Final = "wetware.spawn.calls.object_server"
+"""It calls exported methods beneath the RPC code, but at points where they may use the connection."""
 
 
 class Relay:
@@ -179,9 +182,18 @@ def _advance_forwarded_calls(loop: GuestLoop, callback: Callable[[], None] | Non
                 loop.call_soon_threadsafe(callback)
             if not loop.is_running() or _is_in_user_callback(loop):
                 with _replace_running_loop(loop):
+                    if loop.is_running():
+                        _hold_incoming_calls(loop)
                     loop.run_selected_callbacks(partial(_serves_calls, _FORWARDED), None)
     finally:
         host.set_thread_exclusive(alone=False)
+
+
+def _hold_incoming_calls(loop: GuestLoop) -> None:
+    """Let calls wait, in order, until the loop continues. They would run in the middle of another method."""
+    sender = None if loop.link is None else loop.link.peer.connection.answers.sender
+    if not Place.is_taken(sender):
+        loop.call_soon_threadsafe(Place(sender).close)
 
 
 def _serves_calls(tasks: Container[object], callback: object) -> bool:
@@ -221,7 +233,7 @@ def _is_in_user_callback(loop: Any) -> bool:
         module = str(frame.f_globals.get("__name__"))
         if module.startswith(_RPC_MODULE_PREFIXES) or (frame is innermost and module.startswith("asyncio.")):
             return False
-        if frame.f_code is Handle._run.__code__:  # noqa: SLF001 - as above
+        if module == _METHOD_CALLER or frame.f_code is Handle._run.__code__:  # noqa: SLF001 - as above
             return True
         frame = frame.f_back
     return False

@@ -61,8 +61,20 @@ def pack_if_plain(value: object) -> bytes | None:
             return content
     except TypeError, ValueError, OverflowError, BufferError:
         content = None
+    except MemoryError:
+        _packer[0] = _new_packer()
+        return _pack_in_exact_buffer(value)
     _packer[0] = _new_packer()  # a buffer never shrinks
     return content
+
+
+def _pack_in_exact_buffer(value: object) -> bytes:
+    """A buffer grows to twice its content, which may leave a guest no memory for the copy of that."""
+    sizing = Packer(strict_types=True, autoreset=False)
+    sizing.pack(value)
+    size = len(sizing.getbuffer())
+    del sizing
+    return Packer(strict_types=True, buf_size=size).pack(value)
 
 
 def _refuse_extension(_code: int, _content: bytes) -> NoReturn:

@@ -158,10 +158,9 @@ class Runner:
         handler: Coroutine[Any, Any, Any] = method[1](server, reader, call)
         call.params = None
         loop = self.loop
-        spare_task = self._spare_task
+        spare_task, self._spare_task = self._spare_task, None  # a handler that blocks may start others
         if spare_task is None or spare_task.wakeup.done():
             spare_task = HandlerTask(loop, self.failures)
-            self._spare_task = spare_task
         task, context = spare_task.task, spare_task.context
         outer = asyncio.current_task(loop)
         if outer is not None:
@@ -175,19 +174,14 @@ class Runner:
                 call.finish(result, None)
             else:
                 settle_with_result(call, result)
-            if context != spare_task.base:
-                spare_task.wakeup.cancel()
-                self._spare_task = None
+            self._keep_if_clean(spare_task)
         except BaseException as error:  # noqa: BLE001 - rule 3
             serial = blocks_other_calls(call)
             settle_with_error(call, error, self.failures)
             if serial:
                 streaming_order_of(cap).end(call.failure)
-            if context != spare_task.base:
-                spare_task.wakeup.cancel()
-                self._spare_task = None
+            self._keep_if_clean(spare_task)
         else:
-            self._spare_task = None
             if blocks_other_calls(call):
                 spare_task.streaming = streaming_order_of(cap)
                 spare_task.streaming.begin()
@@ -198,6 +192,12 @@ class Runner:
             _leave(loop, task)
             if outer is not None:
                 _enter(loop, outer)
+
+    def _keep_if_clean(self, spare_task: HandlerTask) -> None:
+        if self._spare_task is None and spare_task.context == spare_task.base:
+            self._spare_task = spare_task
+        else:
+            spare_task.wakeup.cancel()
 
     def on_server_unreferenced(self, server: Any) -> None:
         """Notify `server` that its last reference is gone."""
