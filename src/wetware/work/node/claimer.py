@@ -37,6 +37,7 @@ from wetware.kv.core.transaction import (
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
+from wetware.work.core.functions import REPLY_PREFIX
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
@@ -320,7 +321,8 @@ class Claimer:
                 if created and place.kind == runner.kind:
                     runner.schedule.set_creation_version(place, created)
                 runner.on_change(place, value, version)
-                runner.wakeup.set()
+                if place.kind != REPLY_PREFIX:  # each call of a function writes one, and none affects a claim
+                    runner.wakeup.set()
         elif key.startswith(LEASE_HOLDER_PREFIX):
             number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
             for runner in self._runners:
