@@ -99,6 +99,32 @@ async def test_running_parent_cancels_its_descendants_but_not_detached_ones_or_t
 
 
 @pytest.mark.slow
+async def test_starts_that_wait_for_a_slot_do_not_escape_the_cancellation(functions, monkeypatch):
+    start, cancel, begun, may_end = Functions.start_registered, TurnChildren.cancel, [], asyncio.Event()
+
+    async def start_slowly(self, *arguments, name):
+        begun.append(name)
+        await may_end.wait()
+        return await start(self, *arguments, name=name)
+
+    async def cancel_and_release(children):
+        may_end.set()
+        await cancel(children)
+
+    monkeypatch.setattr("wetware.spawn.calls.object_server.MAX_CONCURRENT_CALLS", 2)
+    monkeypatch.setattr(Functions, "start_registered", start_slowly)
+    monkeypatch.setattr(TurnChildren, "cancel", cancel_and_release)
+    starts = f"[functions.start('run', {WAIT!r}, name=name) for name in 'abcde']"
+    code = f"import asyncio\ntry:\n await asyncio.gather(*{starts})\nfinally:\n {starting('undo')}"
+    await functions.start(PROGRAM, code, name="parent", capabilities={"functions": functions})
+    await until(lambda: len(begun) == 2)
+    await functions.cancel("parent")
+    await assert_killed(functions, "parent", *begun[:2])
+    assert begun[2:] == ["undo"]
+    await assert_unaffected(functions, "undo")
+
+
+@pytest.mark.slow
 async def test_timeout_reaches_children_from_before_a_successor_and_a_retry(functions, records):
     fails_once = "if not await functions.result('ended'): raise ValueError\n"
     code = starting("child") + starting("ended") + starting("reused")
@@ -295,12 +321,15 @@ async def test_cancellation_waits_for_a_start_in_progress_and_refuses_later_ones
         await may_end.wait()
         events.append("started")
 
-    children = TurnChildren(SimpleNamespace(claimer=FakeClaimer()), RecordKey("", "", "parent"), 1, None)
+    children = TurnChildren(SimpleNamespace(claimer=FakeClaimer()), RecordKey("", "", "parent"), 1)
     tasks = [asyncio.create_task(children.start(send)), asyncio.create_task(children.cancel())]
     await asyncio.sleep(0)
-    with pytest.raises(ValueError, match="was cancelled"):
-        await children.start(send)
+    late = asyncio.create_task(children.start(send))
     may_end.set()
     await asyncio.gather(*tasks)
+    assert not late.done()  # or a replay could get its error before the cancellation
+    children.may_show_ends.set()
+    with pytest.raises(ValueError, match="was cancelled"):
+        await late
     await children.cancel()
     assert events == ["started", "cancelled"]

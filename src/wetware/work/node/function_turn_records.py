@@ -113,7 +113,7 @@ class TurnRecords:
         self._undone_by: str | None = None  # see `Compensation.call`; None if that is unknown
         self._delivered: set[int] = set()  # the numbers of the answers that this attempt has received
         self.journal = CallJournal(runner, place, task, self._fence, self._store_warning)
-        self._children = TurnChildren(runner, place, self._fence, self.journal)
+        self._children = TurnChildren(runner, place, self._fence)
 
     def _carried_keys_key(self, turn: int) -> str:
         return self._answer_key(f"{CARRIED_KEYS_PREFIX}{turn}", early=True)

@@ -125,7 +125,7 @@ class _FunctionsOfParent(FunctionsObject):
         self._children = children
 
     async def start(self, function: str, *arguments: object, name: str = "", detached: bool = False) -> str:
-        if detached or self._children.is_cleaning_up:
+        if detached:
             return await super().start(function, *arguments, name=name)
         return await self._children.start(partial(self._linking.start, function, *arguments, name=name))
 

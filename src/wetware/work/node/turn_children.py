@@ -11,7 +11,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.work.core.records import RecordKey
-    from wetware.work.node.call_journal import CallJournal
     from wetware.work.node.function_runner import FunctionRunner
 
 __all__ = ["TurnChildren"]
@@ -29,26 +28,21 @@ class TurnChildren:
             journal could store a child's end, and a replay would deliver that before the `CancelledError`.
     """
 
-    def __init__(self, runner: FunctionRunner, place: RecordKey, fence: int, journal: CallJournal) -> None:
+    def __init__(self, runner: FunctionRunner, place: RecordKey, fence: int) -> None:
         self.parent = Parent(place.key, fence)
         self.may_show_ends = asyncio.Event()
         self.may_show_ends.set()
         self._runner = runner
         self._place = place
-        self._journal = journal
         self._accepts_starts = True
         self._are_cancelled = False
         self._start_count = 0
         self._starts: set[asyncio.Future[None]] = set()
 
-    @property
-    def is_cleaning_up(self) -> bool:
-        """Whether the parent has its cancellation. The functions that it starts now are not its children."""
-        return self._journal.is_cleanup
-
     async def start(self, send: Callable[[], Awaitable[str]]) -> str:
         """Start a child with `send`. Raises `ValueError`, whose message a guest gets, if it is too late."""
         if not self._accepts_starts:
+            await self.may_show_ends.wait()  # as for a child's end
             raise ValueError("cannot start a child, since this function was cancelled: pass detached=True")
         ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._starts.add(ended)
