@@ -35,13 +35,14 @@ def test_random_bytes_differ_after_any_other_input_or_seed():
     assert len(runs[0][0]) == 100
 
 
-def test_file_time_is_replayed_and_changes_random_bytes_in_a_retry():
+def test_replay_and_retry_get_the_same_file_time_and_then_the_real_one():
     first = Tape(SEED, [], {})
-    seen = first.read_number("1.5"), first.draw(8)
+    seen = first.read_number("st_mtime", "1.5"), first.draw(8)
     entries = first.take_pending()
-    replay, retry = Tape(SEED, entries, {}), Tape(SEED, [], {}, failed=entries)
-    assert (replay.read_number("2.5"), replay.draw(8)) == seen
-    assert (retry.read_number("2.5"), retry.draw(8) == seen[1]) == ("2.5", False)
+    for again in Tape(SEED, entries, {}), Tape(SEED, [], {}, failed=entries):
+        assert (again.read_number("st_mtime", "2.5"), again.draw(8)) == seen
+        assert again.read_number("st_mtime", "2.5") == "2.5"
+    assert Tape(SEED, [], {}, failed=entries).read_number("st_mtime_ns", "2") == "2"
 
 
 def test_later_retry_keeps_the_readings_of_the_attempt_that_got_furthest():

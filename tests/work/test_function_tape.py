@@ -276,6 +276,7 @@ async def test_download_that_does_not_fit_is_fetched_again_and_compared(tmp_path
         result = await rig.functions.wait("f")
         assert (result.ok, len(web.asked), len(rig.app.calls)) == (not changes, 2, 1), result.reason
         assert changes == ("another response to GET 127.0.0.1" in result.stderr)
+        assert "addresses in memory" not in result.stderr
 
 
 POST = """
@@ -373,23 +374,94 @@ async def test_cancelled_replay_gets_a_stored_response_that_its_tape_lacks(tmp_p
     assert (rig.app.calls, len(web.asked)) == (["refund what was paid"], 1)
 
 
-async def test_blocking_crawl_stores_digests_once_its_journal_is_half_full(tmp_path, monkeypatch):
-    monkeypatch.setattr(call_journal, "MAX_JOURNAL_BYTES", 200_000)
+TWO_REQUESTS = {
+    "async": """async def pay(path):
+        reader, writer = await asyncio.open_connection(*url.split("/")[2].split(":"))
+        writer.write(b"POST /%b HTTP/1.0\\r\\nHost: x\\r\\n\\r\\n" % path)
+        paid.append((await reader.read()).decode()[-4:])
+    try: await asyncio.gather(app.gate(), pay(b"slow"), pay(b""))""",
+    "blocking": """slow, fast = [http.client.HTTPConnection(url.split("/")[2]) for _ in "ab"]
+    try:
+        slow.connect(); fast.connect(); slow.request("POST", "/slow"); fast.request("POST", "/")
+        for each in fast, slow: paid.append(each.getresponse().read().decode())""",
+}
+
+
+@pytest.mark.parametrize("kind", ["async", pytest.param("blocking", marks=NIGHTLY)])
+async def test_cancelled_replay_sends_nothing_while_it_gets_a_stored_response(tmp_path, monkeypatch, kind):
+    append = call_journal.CallJournal.append_chunk
+
+    async def append_until_paid(journal, chunk):
+        if b"receive" in chunk.result and not journal.chunks:
+            await journal.hold()
+        await append(journal, chunk)
+
+    async def slow(_request):
+        await rig.app.gate("slow")
+        return "late"
+
+    async def fast(_request):
+        await until(lambda: rig.app.gates["slow"] and (rig.app.gates[""] or kind == "blocking"))
+        return "paid"
+
+    monkeypatch.setattr(call_journal.CallJournal, "append_chunk", append_until_paid)
+    source = f"""async def f(url):
+    import asyncio, http.client
+    paid = []
+    {TWO_REQUESTS[kind]}
+    except asyncio.CancelledError: await app.do(paid); post(url); raise"""
+    async with WebServer({"/": fast, "/slow": slow}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(POST + source, f"http://{web.at}/", network=True)
+        await until(rig.replies)
+        sent = dict(rig.app.gates)
+        await rig.interrupt(cancel=True)
+        await rig.functions.wait("f")
+    assert (rig.app.gates, rig.app.calls, len(web.asked)) == (sent, [["paid"]], 3)
+
+
+@NIGHTLY
+async def test_request_of_an_interrupted_cleanup_is_sent_again(tmp_path):
+    async def refund(_request):
+        await rig.app.gate("refund")
+        return "done"
+
+    source = f"""async def f(url):
+    import asyncio
+    try: await app.gate()
+    finally:
+        {ASYNC_POST.replace("    ", " " * 8)}
+        await app.do(paid)"""
+    async with WebServer({"/": refund}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(source, f"http://{web.at}/", network=True)
+        await rig.reached(lambda: rig.app.gates[""])
+        await rig.functions.cancel("f")
+        await rig.reached(lambda: rig.app.gates["refund"])
+        await rig.interrupt()
+        await rig.functions.wait("f")
+    assert rig.app.calls == ["done"]
+
+
+async def test_blocking_crawl_stores_only_small_pages_in_a_half_full_journal(tmp_path, monkeypatch):
+    monkeypatch.setattr(call_journal, "MAX_JOURNAL_BYTES", 186_000)
     source = """async def f(url):
     size = sum(len(post(url, None)) for _ in range(12))
+    post(url + "small", None)
     return [size, post(url + "gate")]"""
+
+    async def small(_request):
+        return os.urandom(50).hex()
 
     async def gate(_request):
         await rig.app.gate()
         return "passed"
 
     async with (
-        WebServer({"/": "x" * 30_000, "/gate": gate}) as web,
+        WebServer({"/": "x" * 30_000, "/small": small, "/gate": gate}) as web,
         function_node(tmp_path, http=web.at) as rig,
     ):
         await rig.start(POST + source, f"http://{web.at}/", network=True)
         await rig.interrupt_at_gate()
-        assert (await rig.value(), len(web.asked)) == ([12 * 30_000, "passed"], 12 + 9 + 2)
+        assert (await rig.value(), len(web.asked)) == ([12 * 30_000, "passed"], 12 + 9 + 1 + 2)
 
 
 CLIENTS = {
@@ -525,8 +597,11 @@ async def test_retry_is_refused_after_a_compensation_unless_it_is_forced(rig, sa
 async def test_retry_keeps_the_seed_and_the_clock_but_needs_force_without_a_record(rig):
     source = """
 async def f():
-    import asyncio, time, uuid
+    import asyncio, shutil, time, uuid
     asyncio.get_running_loop().time()
+    open("report", "w").close()
+    shutil.copy2("report", "copy")
+    time.process_time(), time.clock_gettime(time.CLOCK_REALTIME)
     try:
         await app.fail("handled", 9, True)
     except ValueError:

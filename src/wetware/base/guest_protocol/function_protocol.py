@@ -46,18 +46,28 @@ class TapeRequest(Enum):
     """Returns the next part's name and its JSON: "failed" or "recorded" entries, or the stored "calls"."""
     APPEND = "append"
     END_REPLAY = "end-replay"
-    """With any text, the function gets its cancellation next, and its waiting requests are never sent."""
+    """With any text, the function has got its cancellation, so its waiting requests belong to its cleanup."""
     STOP = "stop"
     DIFFER = "differ"
     """Does not return if that fails the function."""
 
 
+RESPONSE_WAIT_SECONDS: Final = 3.0
+"""How long after its replay a cancellation waits for the function to ask for a stored response."""
+
+
 class TapeStatus(TypedDict):
-    """The state of a turn's tape. `space` is the bytes that are left until the journal is half full."""
+    """The state of a turn's tape.
+
+    Attributes:
+        space: the bytes that are left until the journal is half full.
+        drops_requests: whether a replay has ended in a cancellation, before which nothing new is sent.
+    """
 
     space: int
     is_stopped: bool
     is_cancelled: bool
+    drops_requests: bool
     may_save: bool
 
 

@@ -137,9 +137,9 @@ class Calls:
         self._events.link.before_effect()
         if self._events.link.is_cancellation_due:  # the node has just said so
             self._events.wake()
-            return
-        for call in list(self.unsent):
-            self._send(call)
+        elif not self._events.link.awaits_cancellation:
+            for call in list(self.unsent):
+                self._send(call)
 
     def _send(self, call: Call) -> None:
         del self.unsent[call]

@@ -86,12 +86,12 @@ def _read_monotonic(frame: FrameType, *, is_kept: bool = True) -> int:
     return link.tape.read_clock(Reading(time.time_ns(), now), is_kept=is_kept).monotonic
 
 
-def _read_number[Number: (int, float)](frame: FrameType, number: Number) -> Number:
+def _read_number[Number: (int, float)](frame: FrameType, source: str, number: Number) -> Number:
     if (link := _link_for(frame)) is None:
         return number
     _State.numbers += 1
     if _State.numbers <= MAX_NUMBERS:
-        return type(number)(link.tape.read_number(repr(number)))
+        return type(number)(link.tape.read_number(source, repr(number)))
     link.stop(f"CPU time or the times of files over {MAX_NUMBERS} times")
     return number
 
@@ -111,7 +111,7 @@ def _recorded_clock(read: Callable[..., int]) -> Callable[..., int]:
 
     def nanoseconds(*clock: int) -> int:
         now = read(*clock) + ahead[clock]
-        seen = _read_number(sys._getframe(1), now)  # noqa: SLF001 - as above
+        seen = _read_number(sys._getframe(1), f"{read.__name__}{clock}", now)  # noqa: SLF001 - as above
         ahead[clock] += max(seen - now, 0)
         return seen
 
@@ -120,8 +120,8 @@ def _recorded_clock(read: Callable[..., int]) -> Callable[..., int]:
 
 def _recorded_file_time(field: MemberDescriptorType) -> property:
     def read(status: os.stat_result) -> object:
-        value = field.__get__(status)
-        return _read_number(sys._getframe(1), value) if type(value) in (int, float) else value  # noqa: SLF001 - as above
+        value, frame = field.__get__(status), sys._getframe(1)  # noqa: SLF001 - as above
+        return _read_number(frame, field.__name__, value) if type(value) in (int, float) else value
 
     return property(read)
 

@@ -40,11 +40,12 @@ class Entry(NamedTuple):
     """One input.
 
     Attributes:
-        kind, subject: what has happened, and to which call, timer, wait or socket.
+        kind, subject: what has happened, and to which call, timer, wait or socket. For a number, the
+            subject is its source and its value.
         value: for an event, the loop's iterations since the previous one; for a socket, the bytes or the
             negated error; for the clock, how often it was read.
         sent: for a write to a socket, the label of its request and a checksum.
-        calls: for the clock, how many calls the function had made. A `retry` finds the reading by that.
+        calls: for `_READINGS`, how many calls the function had made. A `retry` finds the reading by that.
         wall, monotonic: see `Reading`.
     """
 
@@ -160,7 +161,7 @@ class Tape:
             self._polls_since = now.monotonic
         calls = self._calls if is_kept else _NOT_KEPT
         step = (now.monotonic - self._polls_since) // POLLING_STEPS
-        if kept := self._kept.get(calls):
+        if kept := self._kept.get(("", calls)):
             now = _take_reading(kept)
         elif now.monotonic <= ticked.monotonic + step * (self._readings >= MAX_EXACT_READINGS):
             now = ticked
@@ -178,12 +179,15 @@ class Tape:
             self._mix(b"%d %d" % reading)
         return reading
 
-    def read_number(self, number: str) -> str:
-        """Return the CPU time or the time of a file that the function sees."""
-        if (entry := self.next_entry or Entry(NUMBER, number)).kind != NUMBER:
+    def read_number(self, source: str, number: str) -> str:
+        """Return what the function sees of a `source` such as "st_mtime". A `retry` sees it again."""
+        if (entry := self.next_entry) is None:
+            kept = self._kept.get((source, self._calls))
+            entry = kept.popleft() if kept else Entry(NUMBER, f"{source} {number}", calls=self._calls)
+        elif entry.kind != NUMBER:
             return number
         self.add(entry)
-        return entry.subject
+        return entry.subject.rpartition(" ")[2]
 
     # --- random bytes
     def _mix(self, head: bytes, content: bytes = b"") -> None:
@@ -209,16 +213,16 @@ def _take_reading(entries: deque[Entry]) -> Reading:
     return reading
 
 
-def _readings_by_calls(failed: Iterable[Entry]) -> dict[int, deque[Entry]]:
-    """Group the readings of failed attempts. Those of a later `retry` replace the earlier ones."""
-    found: dict[int, deque[Entry]] = {}
-    renewed: set[int] = set()
+def _readings_by_calls(failed: Iterable[Entry]) -> dict[tuple[str, int], deque[Entry]]:
+    """Group the readings of failed attempts, also by source. Those of a later `retry` replace the others."""
+    found: dict[tuple[str, int], deque[Entry]] = {}
+    renewed: set[tuple[str, int]] = set()
     for entry in failed:
         if entry.kind == START:
             renewed.clear()
-        elif entry.kind == CLOCK and entry.calls != _NOT_KEPT:
-            if entry.calls not in renewed:
-                renewed.add(entry.calls)
-                found[entry.calls] = deque()
-            found[entry.calls].append(entry)
+        elif entry.kind in _READINGS and entry.calls != _NOT_KEPT:
+            if (key := (entry.subject.rpartition(" ")[0], entry.calls)) not in renewed:
+                renewed.add(key)
+                found[key] = deque()
+            found[key].append(entry)
     return found

@@ -68,6 +68,11 @@ class TapeLink:
         """Whether the function has yet to get a cancellation."""
         return self.status["is_cancelled"] and not self.was_cancelled
 
+    @property
+    def awaits_cancellation(self) -> bool:
+        """Whether a cancelled replay only continues to get its stored responses, and must send nothing."""
+        return self.status["drops_requests"] and not self.was_cancelled
+
     def update(self, status: TapeStatus) -> None:
         """Take a status from the node."""
         self.status = status
@@ -95,7 +100,7 @@ class TapeLink:
 
     def _store(self) -> None:
         for chunk in batched(self.tape.take_pending(), MAX_CHUNK_ENTRIES, strict=False):
-            short = [each if each.wall else each[: 4 if each.sent else 3] for each in chunk]
+            short = [each if each.wall or each.calls else each[: 4 if each.sent else 3] for each in chunk]
             self._request(TapeRequest.APPEND, json.dumps(short, separators=(",", ":")))
 
     def end_replay(self, doing: str = "") -> None:
@@ -107,7 +112,7 @@ class TapeLink:
             self.differ(doing)
         else:
             self.is_replaying = False
-            self._request(TapeRequest.END_REPLAY, "cancelling" if self.is_cancellation_due else "")
+            self._request(TapeRequest.END_REPLAY, "cancelled" if self.was_cancelled else "")
 
     def differ(self, doing: str = "") -> None:
         """Report that the replay has left the tape. The node fails the function, or else stops the tape."""

@@ -18,6 +18,7 @@ from binascii import crc32
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
+from wetware.base.guest_protocol.function_protocol import RESPONSE_WAIT_SECONDS
 from wetware.base.guest_protocol.tls_protocol import REQUEST_METHOD
 from wetware.guest import host
 from wetware.guest.tape.core import SEND, Entry
@@ -89,19 +90,25 @@ class Sockets:
         if entry is not None and entry[:2] == (kind, name):
             if entry.value >= 0:
                 return entry.value
-            link.add(entry)
             if entry.value == _CANCELLED:
-                raise self._owner.cancel_at_socket(is_blocking=is_blocking)
+                raise self._cancel(kind, connection)
+            link.add(entry)
             raise TimeoutError("timed out") if entry.value == _TIMED_OUT else _error(-entry.value)
         if kind != RECEIVE and entry is None:  # first, since the node's reply may bring a cancellation
             link.before_effect(SEND)
         # The function is not idle, so as an event, its cancellation would come after this request.
         is_request = kind == SEND or (kind == _CONNECT and is_blocking)
         if is_request and link.is_cancellation_due and IN_FUNCTION.get() and not (entry or link.tape.unmade):
-            link.add(Entry(kind, name, _CANCELLED))
-            raise self._owner.cancel_at_socket(is_blocking=is_blocking)
+            raise self._cancel(kind, connection)
         link.end_replay("uses a connection")
+        may_be_dropped = kind == RECEIVE and is_blocking and link.awaits_cancellation
+        if may_be_dropped and not select.select([connection], [], [], RESPONSE_WAIT_SECONDS)[0]:
+            raise self._cancel(kind, connection)
         return None
+
+    def _cancel(self, kind: str, connection: socket.socket) -> BaseException:
+        self._add(kind, connection, _CANCELLED)
+        return self._owner.cancel_at_socket(is_blocking=connection.gettimeout() != 0)
 
     @contextlib.contextmanager
     def _recording_errors(self, kind: str, connection: socket.socket) -> Iterator[None]:

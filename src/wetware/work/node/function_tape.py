@@ -20,11 +20,12 @@ import time
 from itertools import batched
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.guest_protocol.function_protocol import TapeRequest
+from wetware.base.guest_protocol.function_protocol import RESPONSE_WAIT_SECONDS, TapeRequest
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import WetwareError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.work.core.call_journal import Reply
+from wetware.work.node.call_journal import HALF_FULL
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -40,8 +41,6 @@ SEED_BYTES: Final = 32
 MAX_REQUEST_BYTES: Final = 256 << 10
 MAX_TEXT_LENGTH: Final = 300
 CALLS_PER_PART: Final = 1000
-RESPONSE_WAIT_SECONDS: Final = 3.0
-"""How long after its replay a cancellation waits for the function to ask for a stored response."""
 
 
 class FunctionTape(HostObject_Server):
@@ -102,32 +101,43 @@ class FunctionTape(HostObject_Server):
                 await journal.append_chunk(Reply(text.encode(errors="replace"), message=self._sealed_seed))
                 self._sealed_seed = ""
             case TapeRequest.END_REPLAY:
-                self._drops_requests = bool(text)
+                self._drops_requests = not text and await self._is_cancelled()
+                self._cancels_after = 0.0 if text else time.monotonic() + RESPONSE_WAIT_SECONDS
             case TapeRequest.STOP:
                 await journal.stop_tape(text[:MAX_TEXT_LENGTH])
             case TapeRequest.DIFFER:
                 await journal.differ(text[:MAX_TEXT_LENGTH])
         if request in (TapeRequest.END_REPLAY, TapeRequest.DIFFER):
             self.replay_ended.set()
-            self._cancels_after = min(self._cancels_after, time.monotonic() + RESPONSE_WAIT_SECONDS)
         return await self.status()
 
     async def wait_for_replay(self) -> bool:
         """Hold a new HTTP request until the replay has ended. Return False if it must not be sent."""
-        if self.replay_ended.is_set():
+        if self.replay_ended.is_set() and self._journal.is_cleanup:
             return True
         await self.replay_ended.wait()
         return not self._drops_requests
 
+    @property
+    def delays_cancellation(self) -> bool:
+        """Whether the function may still be reading a stored response, of which its cleanup must know."""
+        journal = self._journal
+        return (
+            journal.is_recording
+            and journal.has_response_beyond_tape
+            and time.monotonic() < self._cancels_after
+        )
+
     async def status(self) -> TapeStatus:
         """Return what the function must know now."""
-        journal, is_cancelled = self._journal, await self._is_cancelled()
-        # The cleanup must know of a request that has completed.
-        is_early = journal.has_response_beyond_tape and time.monotonic() < self._cancels_after
+        journal, is_early = self._journal, self.delays_cancellation
+        is_cancelled = await self._is_cancelled()
+        self._drops_requests |= is_cancelled and is_early and self.replay_ended.is_set()
         return {
-            "space": journal.space_until_half_full,
+            "space": journal.space_until(HALF_FULL),
             "is_stopped": not journal.is_recording,
             "is_cancelled": is_cancelled and not is_early,
+            "drops_requests": self._drops_requests,
             # A save would give new keys to the calls that an earlier attempt has made after this point.
             "may_save": not (is_cancelled or journal.is_cleanup or journal.is_behind),
         }

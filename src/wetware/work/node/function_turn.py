@@ -231,7 +231,8 @@ class FunctionTurn(TurnRecords):
             return False
         if self._cancellation.phase is Phase.RUNNING:
             self._cancellation.start_catching_up(holds_calls=False)
-        if self._cancellation.phase is Phase.CATCHING_UP and self._tape.replay_ended.is_set():
+        is_due = self._tape.replay_ended.is_set() and not self._tape.delays_cancellation
+        if self._cancellation.phase is Phase.CATCHING_UP and is_due:
             await self._start_cleanup()
         return True
 

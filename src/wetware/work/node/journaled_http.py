@@ -8,7 +8,8 @@ Invariants:
 3. A replay gets the same pieces, so the proxy writes the same bytes. After the last stored one, the
    connection fails.
 4. During a replay, a request without a stored response waits. It is dropped if the function has closed
-   its socket by then, or is about to be cancelled. One in the place of another is a difference.
+   its socket by then, or is about to be cancelled, which also drops those that follow the replay. One in the
+   place of another is a difference.
 5. The sender is charged for each buffer of a response.
 
 Tests: `tests/work/test_function_tape.py`.
@@ -31,6 +32,7 @@ from wetware.schema.http_capnp import Requester, Requester_Server
 from wetware.schema.tcp_capnp import ByteSource_Server
 from wetware.services.http.core.values import header_fields
 from wetware.work.core.call_journal import HTTP_MARK, Reply
+from wetware.work.node.call_journal import HALF_FULL, NEARLY_FULL
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -51,8 +53,16 @@ MAX_BODY_IN_HEAD_BYTES: Final = 32 << 10
 PIECE_BYTES: Final = 1 << 20
 MAX_STORED_DOWNLOAD_BYTES: Final = 4 << 20
 """Beyond this, only the digest of a response to GET is stored."""
+MAX_SMALL_DOWNLOAD_BYTES: Final = 4 << 10
+"""Such a response often changes, and its digest would save little."""
 _END: Final = "end"
 """Marks the last piece, in `Reply.raised`."""
+
+
+def _may_store_download(journal: CallJournal, piece: int, total: int) -> bool:
+    """Return whether to store `piece` bytes of a response to GET that has `total` bytes so far."""
+    share = NEARLY_FULL if total <= MAX_SMALL_DOWNLOAD_BYTES else HALF_FULL
+    return total <= MAX_STORED_DOWNLOAD_BYTES and piece < journal.space_until(share)
 
 
 class JournaledHttp:
@@ -129,11 +139,12 @@ class _Request(Requester_Server):
         async def send_for_head() -> ReplyFields:
             nonlocal upstream
             response = await send()
-            is_digested = is_repeatable and len(response.body) >= journal.space_until_half_full
-            body = b"" if is_digested or len(response.body) > MAX_BODY_IN_HEAD_BYTES else bytes(response.body)
+            size = len(response.body)
+            is_digested = is_repeatable and not _may_store_download(journal, size, size)
+            body = b"" if is_digested or size > MAX_BODY_IN_HEAD_BYTES else bytes(response.body)
             upstream = _Upstream(response, skipped=len(body))
             # Its own name keeps the pieces apart from those of an attempt whose head could not be stored.
-            rest = os.urandom(8).hex() if response.rest or len(body) < len(response.body) else ""
+            rest = os.urandom(8).hex() if response.rest or len(body) < size else ""
             listed = [[h.key, (bytes(h.raw) or h.value.encode()).decode("latin-1")] for h in response.headers]
             return {"result": body, "message": json.dumps([response.status, response.error, listed, rest])}
 
@@ -226,9 +237,7 @@ class _Body(ByteSource_Server):
             # A client that knows the length does not wait for the end.
             self._has_ended = not piece or self._size == self._length
             reply = Reply(piece, _END * self._has_ended)
-            fits = (
-                self._size <= MAX_STORED_DOWNLOAD_BYTES and len(piece) < self._journal.space_until_half_full
-            )
+            fits = _may_store_download(self._journal, len(piece), self._size)
             if piece and self._send_again is not None and not fits:
                 reply = Reply(b"", reply.raised, str(self._size), details=self._digest.hexdigest())
             await self._journal.store_piece(name, reply)
@@ -246,7 +255,8 @@ class _Body(ByteSource_Server):
             piece = await self._fetch_again(min(int(reply.message) - self._size, PIECE_BYTES))
         if self._digest.hexdigest() != reply.details:
             await self._journal.differ(
-                f"gets another response to {self._label}, which was too large to store"
+                f"gets another response to {self._label}, for which its journal had no space",
+                "`await checkpoint()` after reading a page that can change",
             )
             raise FailedError("the response has changed")
         return piece
