@@ -8,20 +8,23 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
-MAX_MODULES_OF_PROGRAM = 462
+MAX_MODULES_OF_PROGRAM = 464
+MAX_MODULES_OF_FIRST_CALL = 45
 MAX_MODULES_OF_FORK_SERVER = 265
 UNUSED_BY_PROGRAM = (
     *("cryptography", "importlib.metadata", "wetware.client", "wetware.cluster", "wetware.features"),
     *("wetware.host.guest_sessions", "wetware.kv", "wetware.services.blobs", "wetware.work"),
-    *("wetware.capnp.rpc.vat", "wetware.schema.core_capnp", "wetware.wasm.linking.linked_component"),
+    "wetware.wasm.linking.linked_component",
 )
+USED_ONLY_BY_CALLS = ("wetware.capnp.rpc.vat", "wetware.schema.core_capnp")
 FIRST_SANDBOX = """
 import wetware
 with wetware.Sandbox() as box:
     assert box.run("6 * 7").value == 42
 with wetware.Sandbox(capabilities={"double": lambda number: 2 * number}) as box:
-    assert box.run("await double(21)").value == 42
+    assert box.run("21").value == 21
 """
+FIRST_CALL = FIRST_SANDBOX + '    assert box.run("await double(21)").value == 42'
 FORK_SERVER = """
 from wetware.wasm.isolation import fork_server, recipes, worker
 recipes.Engines(interpreted=False).commands()
@@ -43,8 +46,11 @@ def count_of_ours(modules):
 def test_first_sandbox_imports_no_features_clients_or_linker():
     modules_after(FIRST_SANDBOX)  # fills the caches
     modules = modules_after(FIRST_SANDBOX)
-    assert modules.intersection(UNUSED_BY_PROGRAM) == set()
+    assert modules.intersection((*UNUSED_BY_PROGRAM, *USED_ONLY_BY_CALLS)) == set()
     assert count_of_ours(modules) <= MAX_MODULES_OF_PROGRAM
+    added = modules_after(FIRST_CALL) - modules
+    assert added.intersection(UNUSED_BY_PROGRAM) == set()
+    assert count_of_ours(added) <= MAX_MODULES_OF_FIRST_CALL
 
 
 def test_fork_server_and_its_workers_import_no_event_loop():

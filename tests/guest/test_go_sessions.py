@@ -89,7 +89,7 @@ async def test_guest_written_for_the_go_implementation_runs_unchanged(node, sess
             limits=ROOMY,
         )
     )
-    guests.attach(process, guests.session(process, SpawnPlan(executor=True)))
+    guests.connect(SpawnPlan(executor=True), process)
     lines = await lines_of(process)
     assert lines == [
         f"args [{process.pid} 1 {sessions.cid} pattern more]",

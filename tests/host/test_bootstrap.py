@@ -44,7 +44,7 @@ def talking(node):
     async def spawn():
         process = await node.spawn(SLEEP, channel="stream")
         guests = node.guests
-        guests.attach(process, guests.session(process, SpawnPlan()))
+        guests.connect(SpawnPlan(), process)
         return process
 
     return spawn

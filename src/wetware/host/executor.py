@@ -151,7 +151,6 @@ class Executor:
         """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
         self.capability_of: Callable[[Process], Server] = _fail_without_node
         """Creates the capability for a process. Set by the node."""
-        self.deliver: Callable[[Process, bool], None] = _no_event_handler
         """Calls a guest's own handler to pause (True) or resume (False). Set by `Guests`."""
         self.remote_nodes: RemoteNodes | None = None
         """Knows the node's id, and its processes' children on other nodes. Set by `Guests`."""
@@ -464,7 +463,8 @@ class Executor:
                 self._runner_of(fiber).resume(fiber)
                 self._pause_subprocesses(item.entry)
             elif kind is DeliverPause or kind is DeliverResume:
-                self.deliver(_process_of_entry(item.entry), kind is DeliverPause)
+                if (connection := _process_of_entry(item.entry).connection) is not None:
+                    connection.deliver(paused=kind is DeliverPause)
                 self._pause_subprocesses(item.entry)
             elif kind is NotifyForeignLink:
                 self.on_linked_exit(item.entry, item.peer, item.reason)
@@ -682,10 +682,6 @@ def _fail_without_node(process: Process) -> Server:
 def _is_paused_with(parent: Entry, child: Process) -> bool:
     """Return whether a process is a subprocess of a sandbox, or runs a site's application."""
     return child.root is not None or _process_of_entry(parent).site is not None
-
-
-def _no_event_handler(process: Process, _pause: bool) -> None:
-    raise RuntimeError(f"process {process.pid} has no event handler")
 
 
 def _fail_without_remote_links(entry: Entry, peer: Hashable, _reason: ExitReason) -> None:

@@ -3,7 +3,7 @@
 Invariants:
 
 1. Nothing is allocated until the guest writes its first byte, so a guest that never connects is an ordinary
-   program.
+   program. Its session is built only when it is needed, which calls by name never do.
 2. The bootstrap object implements `Terminal`, `ProcessInit` and `GuestCalls`. A guest's login needs no
    account: it always returns the session that the spawner granted.
 3. The connection closes when the process ends, but the process can outlive the connection. The session ends
@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, NoReturn, cast
 
 from wetware.base.steps import BRIEF_VALUES, POLL_INTERVAL_SECONDS, QUEUES, Place, Steps
 from wetware.capnp.client import hook_of
@@ -32,6 +32,7 @@ from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.large_calls import in_steps_for
 from wetware.capnp.rpc.membrane import methods
 from wetware.capnp.rpc.transport import Options
+from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
 from wetware.process.reasons import Exited, Limit
 from wetware.process.stimuli import HandlerRegistered, Kill, Pause
@@ -47,6 +48,7 @@ from wetware.schema.host_object_capnp import GuestCalls, GuestCalls_Server
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import ByteSource
 from wetware.services.channels import channel as _channel  # noqa: F401 - so that calls can bring channels
+from wetware.spawn.calls import json_calls as _json_calls  # noqa: F401 - a reader of frames needs it
 from wetware.spawn.tree_status import TreeStatus
 from wetware.wasm.runtime.fiber import Fiber
 
@@ -57,16 +59,17 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.connection import Connection as RpcState
     from wetware.capnp.rpc.memory import Pipe
-    from wetware.capnp.rpc.vat import Connection, Vat
+    from wetware.capnp.rpc.vat import Connection
     from wetware.capnp.runtime import Server
     from wetware.host.process import Process
+    from wetware.host.spawn_plan import SpawnPlan
     from wetware.schema.cluster_capnp import Signer
     from wetware.schema.core_capnp import Session_Builder
     from wetware.schema.process_capnp import Events, Process_Server
     from wetware.schema.process_capnp import TreeStatus as WireTreeStatus
     from wetware.wasm.streams.channel import Channel
 
-__all__ = ["GUEST_CONNECTION_OPTIONS", "GuestConnection"]
+__all__ = ["GUEST_CONNECTION_OPTIONS", "GuestConnection", "GuestServices", "connect_guest", "new_guest_vat"]
 
 GUEST_CONNECTION_OPTIONS = Options(
     limits=ConnectionLimits(
@@ -121,20 +124,46 @@ def _call_bytes_for(memory: int) -> int:
     return min(max(fitting, _MIN_CALL_BYTES), _MAX_CALL_BYTES)
 
 
+def new_guest_vat() -> Vat:
+    """Return the vat for the connections of one node's guests."""
+    return Vat(options=GUEST_CONNECTION_OPTIONS, max_connections=1 << 20)
+
+
+class GuestServices(NamedTuple):
+    """What a guest has besides its named capabilities (`guest_sessions.py`).
+
+    Attributes:
+        session: the session that its login returns.
+        itself: creates the capability for its own process.
+        run: runs a coroutine function in a task of the node.
+    """
+
+    session: Session_Builder
+    itself: Callable[[], Process_Server]
+    run: Callable[[Callable[[], Coroutine[object, object, None]]], asyncio.Task[None]]
+
+
+def connect_guest(
+    plan: SpawnPlan, process: Process, vat: Vat, build_services: Callable[[], GuestServices]
+) -> None:
+    """Create a process's RPC connection, unless the spawner uses its channel as a raw byte stream."""
+    if process.channel is not None and not process.channel.has_receiver and process.entry.live:
+        process.connection = GuestConnection(process, process.channel, vat, build_services, plan)
+
+
 class GuestConnection:
     """The RPC connection between one guest process and its node.
 
     Attributes:
-        session: the session that the guest's login returns.
         granted: its named capabilities, which the guest can also call without a login. If they are many,
             the session lacks them, and each login adds them in steps.
-        itself: creates the capability for the guest's own process.
         events: the guest's handler for pause and resume, once it has registered one.
         asked: whether the guest has requested its session.
     """
 
     __slots__ = (
         "_backpressured",
+        "_build_services",
         "_channel",
         "_closed",
         "_connection",
@@ -145,16 +174,14 @@ class GuestConnection:
         "_pause_delivered",
         "_pause_wanted",
         "_pipe",
-        "_run",
+        "_services",
         "_trace",
         "_usages",
         "_vat",
         "asked",
         "events",
         "granted",
-        "itself",
         "process",
-        "session",
         "trees",
     )
 
@@ -163,27 +190,24 @@ class GuestConnection:
         process: Process,
         channel: Channel,
         vat: Vat,
-        session: Session_Builder,
-        itself: Callable[[], Process_Server],
-        run: Callable[[Callable[[], Coroutine[Any, Any, None]]], asyncio.Task[None]],
-        trace: Callable[[str], None] | None = None,
+        build_services: Callable[[], GuestServices],
+        plan: SpawnPlan,
     ) -> None:
         self.process = process
         # The guest's own report under None, and one for each of its children on other nodes.
         self.trees: dict[object, TreeStatus] = {}
-        self.session = session
-        self.granted: Mapping[str, Client | Server] = {}
+        self._build_services: Callable[[], GuestServices] | None = build_services
+        self._services: GuestServices | None = None
+        self.granted: Mapping[str, Client | Server] = plan.capabilities or {}
         self.events: Events | None = None
         self.asked = False
-        self.itself = itself
         self._channel = channel
         self._is_isolated = not isinstance(process.fiber, Fiber)
         self._vat = vat
         self._connection: Connection | None = None
         self._pipe: Pipe | None = None
         self._closed = False
-        self._run = run
-        self._trace = trace
+        self._trace = plan.trace
         self._usages = process.usages
         self._delivery: asyncio.Task[None] | None = None
         self._pause_wanted = False  # whether the guest should be paused
@@ -192,14 +216,25 @@ class GuestConnection:
         self._backpressured = False  # whether the channel is paused by backpressure from the connection
         channel.receive(self._on_guest_data, self._on_channel_closed)
 
+    @property
+    def services(self) -> GuestServices:
+        """They are built at their first use. Raises `FailedError` once the connection has closed."""
+        if self._build_services is None:
+            raise FailedError("the guest's connection has closed")
+        self._services = self._services or self._build_services()
+        return self._services
+
+    @property
+    def session(self) -> Session_Builder:
+        """The session that the guest's login returns. It is empty once the connection has closed."""
+        return Session.new() if self._closed else self.services.session
+
     # --- bytes ---
     def _on_guest_data(self, content: bytes) -> None:
         for usage in self._usages:
             usage.bytes += len(content)
         pipe = self._pipe
         if pipe is None:
-            from wetware.spawn.calls import json_calls  # noqa: F401 - a reader of frames needs it
-
             self._on_traffic = self.process.buffers.add_source(self._held_bytes)
             self._connection, pipe = self._vat.pipe(
                 self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)
@@ -327,7 +362,7 @@ class GuestConnection:
             return
         self._closed = True
         self._channel.close()
-        self.session, self.granted = Session.new(), {}
+        self._build_services, self._services, self.granted = None, None, {}
         self.process.offer.set_capability(None)
         self.unregister_event_handler()
         if self._connection is not None:
@@ -415,7 +450,7 @@ class GuestConnection:
     def _schedule_delivery(self) -> None:
         if self._delivery is None and self.events is not None and self._pause_delivered != self._pause_wanted:
             events = self.events
-            self._delivery = self._run(lambda: self._deliver_events(events))
+            self._delivery = self.services.run(lambda: self._deliver_events(events))
 
     async def _deliver_events(self, events: Events) -> None:
         try:
@@ -466,7 +501,7 @@ class Bootstrap(Terminal_Server, ProcessInit_Server, GuestCalls_Server):
         self._guest.trees[None] = TreeStatus.read(status)
 
     async def process(self, *, context: Any) -> Any:
-        return {"process": self._guest.itself()}
+        return {"process": self._guest.services.itself()}
 
     async def take_reply(self, *, number: int, context: object) -> NoReturn:
         raise FailedError("this node keeps no replies: call the capability over this connection")

@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from wetware.base.deadline import Deadline
 from wetware.base.steps import BRIEF_VALUES
 from wetware.base.stopwatch import Stopwatch
-from wetware.capnp.rpc.vat import Vat, local
+from wetware.capnp.rpc.vat import local
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.view import DeniedViewServer
 from wetware.errors import LocalError, WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
 from wetware.host.extension import log_extension_errors, shut_down_extensions
-from wetware.host.guest_connection import GUEST_CONNECTION_OPTIONS, GuestConnection
+from wetware.host.guest_connection import GuestServices, connect_guest
 from wetware.host.handle_charge import Payer
 from wetware.host.inherited_executor import Inheritances, InheritedExecutor
 from wetware.host.process_capability import Watching
@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.capnp.client import Client
+    from wetware.capnp.rpc.vat import Vat
     from wetware.cluster.core.policy import AccountLimits, Isolation
     from wetware.host.executor import Executor
     from wetware.host.extension import Extension
@@ -109,6 +110,7 @@ class Guests:
         bytecode: BytecodeCache,
         host: str,
         blobs: NodeBlobs[PeerId],
+        vat: Vat,
         *,
         core_only: bool = False,
     ) -> None:
@@ -119,7 +121,7 @@ class Guests:
         self.host = host
         self.blobs = blobs
         self.states: Callable[[str, int | None], Any] | None = None
-        self._vat = Vat(options=GUEST_CONNECTION_OPTIONS, max_connections=1 << 20)
+        self._vat = vat
         self.remote_nodes = RemoteNodes(executor, self._start_task_ignoring_errors, blobs, self._vat)
         self.cap_store: NodeCapStore[PeerId] = NodeCapStore()
         self.channels: NodeChannels[PeerId] = NodeChannels()
@@ -131,7 +133,6 @@ class Guests:
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
         self._payers: weakref.WeakKeyDictionary[Owner | Process, Payer] = weakref.WeakKeyDictionary()
         self.mounts: DirectoriesInUse[Process] = DirectoriesInUse()
-        executor.deliver = self._deliver_pause_or_resume
         executor.remote_nodes = self.remote_nodes
 
     # --- sessions ---
@@ -249,31 +250,18 @@ class Guests:
             extra=[{"name": name, "client": held} for name, held in (plan.capabilities or {}).items()],
         )
 
-    def attach(
-        self, process: Process, session: Session_Builder, trace: Callable[[str], None] | None = None
-    ) -> None:
-        """Create a process's RPC connection, unless the spawner uses its channel as a raw byte stream.
-
-        `trace` is called with one line per message.
-        """
-        if process.channel is not None and not process.channel.has_receiver and process.entry.live:
-            process.connection = GuestConnection(
-                process,
-                process.channel,
-                self._vat,
-                session,
-                lambda: ProcessFacade(ExecutorFacade(self, process), process),
-                self._start_task_ignoring_errors,
-                trace,
-            )
+    def services(self, plan: SpawnPlan, process: Process) -> GuestServices:
+        """Build what a process has besides its named capabilities."""
+        are_many = len(plan.capabilities or ()) >= BRIEF_VALUES
+        return GuestServices(
+            self.session(process, changed(plan, capabilities=None) if are_many else plan),
+            lambda: ProcessFacade(ExecutorFacade(self, process), process),
+            self._start_task_ignoring_errors,
+        )
 
     def connect(self, plan: SpawnPlan, process: Process) -> None:
         """Give a process its connection, with the session and the named capabilities of its plan."""
-        are_many = len(granted := plan.capabilities or {}) >= BRIEF_VALUES
-        session = self.session(process, changed(plan, capabilities=None) if are_many else plan)
-        self.attach(process, session, plan.trace)
-        if process.connection is not None:
-            process.connection.granted = granted
+        connect_guest(plan, process, self._vat, partial(self.services, plan, process))
 
     def spawn(
         self,
@@ -391,10 +379,6 @@ class Guests:
             await handler.ended(reason=ExitReason.new(**exit_reason_fields(reason)))
 
         self._start_task_ignoring_errors(notify)
-
-    def _deliver_pause_or_resume(self, process: Process, pause: bool) -> None:
-        if process.connection is not None:
-            process.connection.deliver(paused=pause)
 
     def _start_task_ignoring_errors(
         self, work: Callable[[], Coroutine[Any, Any, None]]
