@@ -339,7 +339,7 @@ async def test_damaged_component_is_refused(apply, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["job use q", "function register", "service run s --replicas 0"])
 def test_commands_replace_nothing_with_a_program_that_does_not_compile(cluster, tmp_path, command):
-    (program := tmp_path / "a.py").write_text("def f(): pass")
+    (program := tmp_path / "a.py").write_text("def f(): pass\n" + ("f()" if "job" in command else ""))
     cluster.ww(*command.split(), str(program), code=0)
     program.write_text("def f(): break")
     refused = cluster.ww(*command.split(), str(program))
@@ -553,9 +553,9 @@ def test_commands_roll_back_restart_and_list_an_application(cluster, write):
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["queue", "service", "function"])
 async def test_keys_of_the_python_api_and_of_the_commands_mean_the_same(client, apply, kind):
-    start = f'{EMPTY}[{kind}.part]\nprogram = "refund.py"\nnetwork = true\n' + "replicas = 0\n" * (
-        kind == "service"
-    )
+    program = "send.py" if kind == "queue" else "refund.py"
+    start = f'{EMPTY}[{kind}.part]\nprogram = "{program}"\nnetwork = true\n'
+    start += "replicas = 0\n" * (kind == "service")
     spellings = {
         "isolated = true": "isolation = 'process'",
         "memory = '99MiB'\nmax_children = 3": "limits = { children = 3 }\nmemory = '99MiB'",
