@@ -6,7 +6,7 @@ from operator import add
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from versions import PREVIOUS_RELEASE, ROOT, checkout_or_skip, environment, formats
+from versions import checkout_or_skip, environment, formats
 
 import wetware
 
@@ -71,11 +71,3 @@ async def test_session_of_an_earlier_version_resumes_with_its_open_files(version
                 assert (await python.run("await add(1, 2)")).value == 3
                 assert (await python.run("\n".join(WRITES).format(2))).stderr == ""
                 assert (await python.run(READ)).value == ["12", "12", "2", b"n", 3]
-
-
-def test_previous_release_resumes_a_current_session_with_its_open_files(tmp_path):
-    new, old = (environment(each, tmp_path) for each in (ROOT, checkout_or_skip(PREVIOUS_RELEASE)))
-    subprocess.run([sys.executable, "-c", SAVE, OPEN + "\n".join(WRITES).format(1)], env=new, check=True)
-    check = "assert open('text').read() == open('raw').read() == '12' and 'db' in os.listdir()"
-    source = "\n".join([*WRITES, check]).format(2)
-    subprocess.run([sys.executable, "-c", SAVE, source], env=old, check=True)

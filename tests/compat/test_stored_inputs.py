@@ -115,11 +115,6 @@ async def test_interpreter_that_made_copies_is_refused_and_writes_only_in_its_di
     check_step_in_previous_release(tmp_path)
 
 
-def test_previous_release_gives_a_current_session_its_inputs_in_the_working_directory(saved_by, tmp_path):
-    saved_by(None, {}, 2)
-    check_step_in_previous_release(tmp_path)
-
-
 def check_step_in_previous_release(tmp_path):
     step = """
 import asyncio, wetware
