@@ -4,6 +4,7 @@ import pytest
 
 from wetware.base.guest_protocol.function_protocol import marked_number, split_number
 from wetware.guest.tape.core import REPLY, SEND, START, Entry, Reading, Tape
+from wetware.guest.tape.responses import Responses
 
 SEED = b"s" * 32
 
@@ -33,6 +34,34 @@ def test_random_bytes_differ_after_any_other_input_or_seed():
     runs.append(run(Tape(b"t" * 32, [], {}), 5))
     assert len({each[3] for each in runs}) == len(runs)
     assert len(runs[0][0]) == 100
+
+
+def draws_after(received, size, *, answers_head=False):
+    """Return what is drawn after each read of `size` bytes."""
+    tape, responses, drawn = Tape(SEED, [], {}), Responses(), []
+    for start in range(0, len(received), size):
+        tape.add(Entry("readable", "1"))
+        tape.add(Entry("receive", "1", size), content := received[start : start + size])
+        for number, part in responses.read(content, answers_head=answers_head):
+            tape.mix_stream(str(number), part)
+        drawn.append(tape.draw(16))
+    assert len(set(drawn)) == len(drawn)
+    return drawn
+
+
+def test_random_bytes_depend_only_on_the_status_and_the_body_of_responses():
+    ok, last = (
+        b"HTTP/1.1 200 OK\r\n",
+        b"HTTP/1.1 304 \r\nContent-Length: 90\r\n\r\nHTTP/1.1 200 OK\r\n\r\nend",
+    )
+    whole = ok + b"Date: 1\r\nContent-Length: 4\r\n\r\npaid" + last
+    chunked = ok + b"Transfer-Encoding: chunked\r\n\r\n1\r\np\r\n3\r\naid\r\n0\r\n\r\n" + last
+    same = {draws_after(each, size)[-1] for each in (whole, chunked) for size in (1, 2, 7, 999)}
+    assert len(same) == 1
+    for old, new in (b"paid", b"pain"), (b"200", b"500"), (b"end", b"en"), (b"end", b"and"):
+        assert draws_after(whole.replace(old, new), 999)[-1] not in same
+    heads = [(ok + b"Content-Length: %d\r\n\r\n" % size) * 2 for size in (5, 6)]
+    assert draws_after(heads[0], 999, answers_head=True) == draws_after(heads[1], 999, answers_head=True)
 
 
 def test_replay_and_retry_get_the_same_file_time_and_then_the_real_one():

@@ -136,8 +136,16 @@ INPUTS = {
     "durations": "sum(1 / -(clock() - clock()) for clock in [time.time, time.perf_counter] * 400)",
     "preloaded": "__import__('sched')._time()",
     "finalizer": "await name_after_finalizers()",
+    "set of calls": "await order_of_calls()",
 }
 FINALIZERS = """
+async def order_of_calls():
+    spacers = [(each, each) for each in range(unrecorded() // 1000 % 5000)]  # they move the addresses
+    calls = [app.do("never") for _ in range(8)]
+    for each in calls:
+        each.close()
+    return [calls.index(each) for each in set(calls)]
+
 async def name_after_finalizers():
     import asyncio, gc
 
@@ -342,6 +350,30 @@ async def test_sender_is_charged_for_the_buffers_of_a_response(tmp_path, monkeyp
         await rig.interrupt()
         await rig.value()
     assert first >= sum(charges) > largest
+
+
+async def test_replay_gets_the_same_tracebacks(tmp_path):
+    source = """async def f(url):
+    import asyncio, traceback, urllib.request
+    texts = []
+    try: urllib.request.urlopen(url, b"", timeout=0.05)
+    except OSError: texts.append(traceback.format_exc())
+    for call in app.fail("x"), app.missing(), asyncio.wait_for(app.slow("y"), 0.05):
+        try: await call
+        except Exception: texts.append(traceback.format_exc())
+    await app.do(texts)
+    await app.gate()
+    return texts"""
+
+    async def never(_request):
+        await asyncio.Event().wait()
+
+    async with WebServer({"/": never}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(source, f"http://{web.at}/", network=True)
+        await rig.interrupt_at_gate()
+        texts = await rig.value()
+    assert texts[0].endswith("TimeoutError: timed out\n")
+    assert (len(texts), rig.app.calls.count(texts)) == (4, 1)
 
 
 ASYNC_POST = """reader, writer = await asyncio.open_connection(*url.split("/")[2].split(":"))
@@ -573,6 +605,8 @@ SAGAS = {
     "except": "try: await app.fail('flight')\n    except Exception: await app.do('undo'); raise",
     "other error": """try: await app.fail("flight")
     except Exception: await asyncio.gather(app.do("undo")); 1 / 0""",
+    "results": """[error] = await asyncio.gather(app.fail("flight"), return_exceptions=True)
+    await app.do("undo"); raise error""",
     "sibling": """async def sibling():
         try: await sleep(600)
         finally: await app.do("undo")
@@ -582,7 +616,7 @@ SAGAS = {
 
 
 @pytest.mark.parametrize(
-    "saga", [pytest.param(each, marks=() if each == "except" else NIGHTLY) for each in SAGAS]
+    "saga", [pytest.param(each, marks=() if each in ("except", "results") else NIGHTLY) for each in SAGAS]
 )
 async def test_retry_is_refused_after_a_compensation_unless_it_is_forced(rig, saga):
     await rig.start(f"async def f():\n    import asyncio\n    {SAGAS[saga]}")
@@ -592,6 +626,58 @@ async def test_retry_is_refused_after_a_compensation_unless_it_is_forced(rig, sa
         await rig.functions.retry("f")
     await rig.functions.retry("f", force=True)
     await rig.reached(lambda: rig.app.calls.count("flight") == 2)
+
+
+LIMITED = """
+limit = __import__("asyncio").Semaphore()
+async def limited(method):
+    async with limit: await method("flight")
+"""
+FAILURES = {
+    "loop": """for _ in range(3):
+        try: return await app.fail("flight", 3)
+        except Exception as error: last = error
+    raise last""",
+    "gather": "await asyncio.gather(app.do('hotel'), limited(app.fail), limited(app.do))",
+    "group": """async with asyncio.TaskGroup() as group:
+        for each in app.do("hotel"), limited(app.fail), limited(app.do): group.create_task(each)""",
+}
+
+
+@pytest.mark.parametrize(
+    "failure", [pytest.param(each, marks=() if each == "gather" else NIGHTLY) for each in FAILURES]
+)
+async def test_ordinary_failure_can_be_retried(rig, failure):
+    await rig.start(f"{LIMITED}async def f():\n    import asyncio\n    {FAILURES[failure]}")
+    assert not (await rig.functions.wait("f")).ok
+    await rig.functions.retry("f")
+    await rig.value()
+
+
+async def test_retry_keeps_random_values_after_responses_with_other_headers_and_chunks(tmp_path):
+    source = f"""async def f(url):
+    import asyncio, urllib.request, uuid
+    post(url); await app.do(str(uuid.uuid4()), 0)
+    urllib.request.urlopen(url, b"").close(); await app.do(str(uuid.uuid4()), 0)
+    {ASYNC_POST}
+    await app.do(str(uuid.uuid4()), 0)
+    await app.fail("once")"""
+
+    async def pay(_request):
+        async def pieces():
+            for piece in b"pa", b"id":
+                await asyncio.sleep(0.02)
+                yield piece
+
+        return 200, {"X-Request": os.urandom(8).hex()}, pieces() if "once" in rig.app.calls else b"paid"
+
+    async with WebServer({"/": pay}) as web, function_node(tmp_path, http=web.at) as rig:
+        await rig.start(POST + source, f"http://{web.at}/", network=True)
+        assert not (await rig.functions.wait("f")).ok
+        await rig.functions.retry("f")
+        await rig.value()
+    assert rig.app.calls == rig.app.calls[:4] * 2
+    assert len(set(rig.app.calls)) == 4
 
 
 async def test_retry_keeps_the_seed_and_the_clock_but_needs_force_without_a_record(rig):

@@ -12,7 +12,7 @@ guest orders them. Invariants:
 
 `core.py` is the tape itself. `link.py` exchanges it with the node, `events.py` gives events to the loop, and
 `calls.py`, `clocks.py`, `sockets.py` and `tasks.py` each take control of one kind of input. `recorder.py`
-connects them for `guest/functions.py`.
+connects them for `guest/functions.py`. `responses.py` finds what random bytes depend on in a response.
 
 Tests: `tests/guest/test_tape.py`, `tests/work/test_function_tape.py`.
 """

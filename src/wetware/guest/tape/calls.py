@@ -106,9 +106,14 @@ class Calls:
         self._events.link.tape.note_call(call.mark)
         return call.mark
 
+    @property
+    def is_elsewhere(self) -> bool:
+        """Whether the caller runs in another event loop than the function's."""
+        return not threads.is_main() or is_relayed() or asyncio.get_running_loop() is not self._loop
+
     async def make(self, call: Call) -> object:
         """Make a call, and return its result when its turn has come."""
-        if not threads.is_main() or is_relayed() or asyncio.get_running_loop() is not self._loop:
+        if self.is_elsewhere:
             self._events.link.stop("another event loop")
             self._count(call)
             return await call.send()

@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["IDLE", "REPLY", "SEND", "START", "Entry", "Reading", "Tape"]
+__all__ = ["IDLE", "REPLY", "SEND", "SOCKET_KINDS", "START", "TIMER", "Entry", "Reading", "Tape"]
 
-START, CLOCK, NUMBER, REPLY, SEND = "start", "clock", "number", "reply", "send"
+START, CLOCK, NUMBER, REPLY, SEND, TIMER = "start", "clock", "number", "reply", "send", "timer"
 """The kinds of entries that this file interprets."""
+SOCKET_KINDS: Final = frozenset({SEND, "connect", "receive", "readable", "writable"})
+"""Random bytes do not depend on these, whose number and order differ in a `retry`. See `Tape.mix_stream`."""
 _READINGS: Final = (CLOCK, NUMBER)
 """The kinds that a replay may skip or add: whether the function reads them can depend on a cache."""
 IDLE: Final = -1
@@ -77,7 +79,9 @@ class Tape:
     def __init__(
         self, seed: bytes, recorded: Iterable[Entry], stored: Mapping[str, str], failed: Sequence[Entry] = ()
     ) -> None:
-        self._state, self._draws = seed, 0
+        self._seed, self._state, self._draws = seed, seed, 0
+        self._streams: dict[str, blake2b] = {}
+        self._of_streams = 0  # their digests, combined without an order
         self._recorded = deque(recorded)
         self._pending: list[Entry] = []
         self._has_input = self._has_output = False  # whether `_pending` matters, and only through sends
@@ -118,7 +122,9 @@ class Tape:
             self._has_output |= entry.kind == SEND
             self._has_input |= entry.kind != SEND and not is_implied
         self._readings = 0
-        self._mix(f"{entry.kind} {entry.subject}\0".encode(errors="replace"), content)
+        if entry.kind not in SOCKET_KINDS:
+            subject = "" if entry.kind == TIMER else entry.subject  # its number counts the timeouts of reads
+            self._mix(f"{entry.kind} {subject}\0".encode(errors="replace"), content)
 
     def abandon(self) -> None:
         """End the replay early."""
@@ -195,12 +201,26 @@ class Tape:
         digest.update(content)
         self._state, self._draws = digest.digest(), 0
 
+    def mix_stream(self, name: str, part: bytes) -> None:
+        """Make random bytes depend on the next part of a stream, but not on how its bytes are split."""
+        if not part:  # or the same bytes would be drawn again
+            return
+        if (digest := self._streams.get(name)) is None:
+            digest = self._streams[name] = blake2b(f"{name}\0".encode(), key=self._seed, person=b"stream")
+        else:
+            self._of_streams ^= int.from_bytes(digest.digest())
+        digest.update(part)
+        self._of_streams ^= int.from_bytes(digest.digest())
+        self._draws = 0
+
     def draw(self, size: int) -> bytes:
         """Return random bytes, which depend on the seed and on every input so far."""
         drawn = bytearray()
         while len(drawn) < size:
             self._draws += 1
-            drawn += blake2b(b"%d" % self._draws, key=self._state, person=b"draw").digest()
+            drawn += blake2b(
+                b"%d %x" % (self._draws, self._of_streams), key=self._state, person=b"draw"
+            ).digest()
         return bytes(drawn[:size])
 
 

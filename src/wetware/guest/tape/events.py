@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from wetware.guest.tape.core import IDLE, Entry
+from wetware.guest.tape.core import IDLE, TIMER, Entry
 
 if TYPE_CHECKING:
     from collections import deque
@@ -23,7 +23,6 @@ IN_FUNCTION: Final[ContextVar[bool | None]] = ContextVar("in a durable function"
 """True in the function's tasks and callbacks, and False in the tasks that send its calls."""
 MAX_BUSY_ITERATIONS: Final = 64
 """How many iterations of the loop an event waits for the function to become idle."""
-TIMER: Final = "timer"
 
 
 class Event(NamedTuple):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.base.guest_protocol.function_protocol import TAPE_GRANT, TapeRequest
 from wetware.guest.blocking_calls import call_and_block
 from wetware.guest.runner.seeding import seed_sqlite
-from wetware.guest.tape.core import START, Entry, Tape
+from wetware.guest.tape.core import SOCKET_KINDS, START, Entry, Tape
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -86,12 +86,21 @@ class TapeLink:
     def add(self, entry: Entry, content: bytes = b"", *, is_implied: bool = False) -> None:
         """Like `Tape.add`. Also ask for a status in time, before the journal is more than half full."""
         self.tape.add(entry, content, is_implied=is_implied)
-        seed_sqlite(self.tape.draw(32))  # it has a generator of its own, which must follow the inputs too
+        if entry.kind not in SOCKET_KINDS:
+            self._seed_sqlite()
         had_space = self.status["space"] > 0
         self.status["space"] -= len(content) + ENTRY_BYTES
         is_filled = had_space and self.status["space"] <= 0
         if self.tape.pending_count >= MAX_CHUNK_ENTRIES or (is_filled and self.tape.pending_count):
             self._store()
+
+    def mix_stream(self, name: str, part: bytes) -> None:
+        """Like `Tape.mix_stream`, also for SQLite."""
+        self.tape.mix_stream(name, part)
+        self._seed_sqlite()
+
+    def _seed_sqlite(self) -> None:
+        seed_sqlite(self.tape.draw(32))  # it has a generator of its own, which must follow the inputs too
 
     def before_effect(self, kind: str = "") -> None:
         """Store the tape, if a replay could not get here without it."""

@@ -42,6 +42,8 @@ _THREAD_EVENTS: Final = frozenset({"_thread.start_new_thread", "_thread.start_jo
 _FILE_EVENTS: Final = ("open", "os.", "sqlite3.connect")
 _EFFECT_IN_HANDLER: Final = "_effect_in_handler"
 """The attribute of an exception that names the first effect during its handling."""
+_ERROR_NUMBER: Final = "_failed_call_number"
+"""The attribute of a call's exception that counts those so far."""
 
 
 class _Function(Protocol):
@@ -73,6 +75,9 @@ class Recorder:
         self._polls = 0  # for the answer that a replay is waiting for
         self._has_polled = False
         self._effect_after_cancellation = ""
+        self._failed_calls = 0
+        # Each with the number of failed calls before it. The second is one that the function has waited for.
+        self._last_effect = self._awaited_effect = 0, ""
         self._unsent_iterations = 0
         self._sockets = Sockets(self)
         clocks.install()
@@ -161,16 +166,26 @@ class Recorder:
         return bool(self._calls.unsent)
 
     def undone_by(self, error: BaseException | None) -> str:
-        """Return an effect that the function had while it handled `error` or its causes, or ""."""
+        """Return an effect that may have reacted to `error` or its causes, or "".
+
+        It came in their handlers, or after a call had raised one of them. The latter counts only if the
+        function has waited since, because other tasks still take steps while an error passes a `gather`.
+        """
         errors = list(chain_of(error))
         effects = [vars(each).get(_EFFECT_IN_HANDLER, "") for each in errors]
         if any(isinstance(each, BaseExceptionGroup) for each in errors):  # it has cancelled the other tasks
             effects.append(self._effect_after_cancellation)
+        failed_calls, label = self._awaited_effect
+        if any(0 < vars(each).get(_ERROR_NUMBER, 0) <= failed_calls for each in errors):
+            effects.append(label)
         return next(filter(None, effects), "")
 
     # --- effects
-    def note_effect(self, label: str) -> None:
-        """Remember an effect if the function is handling an exception."""
+    def note_effect(self, label: str, *, is_blocking: bool) -> None:
+        """Remember an effect for `undone_by`. It `is_blocking` if the function's loop stops for it."""
+        self._last_effect = self._failed_calls, label
+        if is_blocking:
+            self._awaited_effect = self._last_effect
         for error in handled_errors():
             vars(error).setdefault(_EFFECT_IN_HANDLER, label)
             if isinstance(error, asyncio.CancelledError):
@@ -178,8 +193,14 @@ class Recorder:
 
     async def make(self, call: Call) -> object:
         """Make an encoded call."""
-        self.note_effect(call.label)
-        return await self._calls.make(call)
+        self.note_effect(call.label, is_blocking=self._calls.is_elsewhere)
+        try:
+            return await self._calls.make(call)
+        except Exception as error:
+            self._failed_calls += 1
+            vars(error)[_ERROR_NUMBER] = self._failed_calls
+            error.__traceback__ = None  # a stored error can take another route, as in `sockets.py`
+            raise
 
     async def _call(
         self, what: object, method: str, args: Sequence[object], named: Mapping[str, object]
@@ -199,7 +220,7 @@ class Recorder:
             except TypeError as error:
                 args, named = arguments_for_component(error, args, named)
             return await self._call(what, method, args, named)
-        self.note_effect(f"{variable}.{method}".rstrip("."))
+        self.note_effect(f"{variable}.{method}".rstrip("."), is_blocking=False)
         return NOT_RECORDED
 
     def _audit(self, event: str, arguments: tuple[object, ...]) -> None:
@@ -258,6 +279,8 @@ class Recorder:
             return
         if self.link.is_recording and uses_host():
             self.link.stop("a block of `connect`")
+        if self._last_effect[0] > self._awaited_effect[0] and not self._events.is_busy:
+            self._awaited_effect = self._last_effect
         self._events.deliver_next(self._calls.finish_replay)
         if self.link.is_replaying:
             return

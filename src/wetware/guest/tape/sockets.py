@@ -14,7 +14,9 @@ import re
 import select
 import selectors
 import socket
+from asyncio import CancelledError
 from binascii import crc32
+from collections import defaultdict
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -23,6 +25,7 @@ from wetware.base.guest_protocol.tls_protocol import REQUEST_METHOD
 from wetware.guest import host
 from wetware.guest.tape.core import SEND, Entry
 from wetware.guest.tape.events import IN_FUNCTION, Event, belongs_to_function
+from wetware.guest.tape.responses import Responses
 
 if TYPE_CHECKING:
     from collections.abc import Buffer, Callable, Iterator
@@ -41,13 +44,15 @@ _TIMED_OUT, _CANCELLED = -1000, -1001
 """Outcomes without an error number."""
 _REQUEST_HEAD: Final = rb"([A-Z]{3,10}) [^\r]*+(?:\r\n[^\r]++)*?\r\n(?i:host): ?([\w.-]{1,80})"
 _MAX_HEAD_BYTES: Final = 8192
+_UNKNOWN_REQUEST: Final = "a request"
+_END_OF_HEAD: Final = b"\r\n\r\n"
 
 
 class _Owner(Protocol):
     link: TapeLink
 
     def cancel_at_socket(self, *, is_blocking: bool) -> BaseException: ...
-    def note_effect(self, label: str) -> None: ...
+    def note_effect(self, label: str, *, is_blocking: bool) -> None: ...
 
 
 class Sockets:
@@ -58,6 +63,7 @@ class Sockets:
         self._count = 0
         self._names: dict[int, str] = {}  # by descriptor, which also depends on when garbage is collected
         self._requests: dict[int, str] = {}  # the method and host of the latest one; empty in a handshake
+        self._responses = defaultdict[int, Responses](Responses)
         methods: dict[str, Callable[..., object]] = {
             "connect": self._connect,
             "connect_ex": self._connect_ex,
@@ -73,7 +79,14 @@ class Sockets:
         self, original: Callable[..., object], recording: Callable[..., object]
     ) -> Callable[..., object]:
         def method(*args: object, **named: object) -> object:
-            return (recording if self._owner.link.is_recording else original)(*args, **named)
+            if not self._owner.link.is_recording:
+                self._responses.clear()  # they miss these bytes, and the connections can outlast the turn
+                return original(*args, **named)
+            try:
+                return recording(*args, **named)
+            except (OSError, CancelledError) as error:
+                error.__traceback__ = None  # a replay raises it elsewhere, and the function may send its text
+                raise
 
         return method
 
@@ -92,7 +105,7 @@ class Sockets:
                 return entry.value
             if entry.value == _CANCELLED:
                 raise self._cancel(kind, connection)
-            link.add(entry)
+            self._add(kind, connection, entry.value)
             raise TimeoutError("timed out") if entry.value == _TIMED_OUT else _error(-entry.value)
         if kind != RECEIVE and entry is None:  # first, since the node's reply may bring a cancellation
             link.before_effect(SEND)
@@ -121,13 +134,17 @@ class Sockets:
     def _add(
         self, kind: str, connection: socket.socket, size: int, content: bytes = b"", sent: str = ""
     ) -> None:
-        if self._owner.link.is_recording:
-            self._owner.link.add(Entry(kind, self._name_of(connection.fileno()), size, sent), content)
+        link, name = self._owner.link, self._name_of(connection.fileno())
+        if link.is_recording:
+            link.add(Entry(kind, name, size, sent), content)
+            if size < 0 and size != -errno.EAGAIN:
+                link.mix_stream(f"{name} errors", b"%d" % size)
 
     def _connect(self, connection: socket.socket, address: tuple[object, ...]) -> None:
         """Connect, also in a replay. The proxy accepts at once, and a TCP connection stops the tape."""
         self._count += 1
         self._names[connection.fileno()] = str(self._count)
+        self._responses.pop(connection.fileno(), None)
         self._begin(_CONNECT, connection)
         self._add(_CONNECT, connection, 0)
         _socket.socket.connect(connection, address)
@@ -152,7 +169,7 @@ class Sockets:
         elif head := re.match(_REQUEST_HEAD, view[:_MAX_HEAD_BYTES]):
             self._requests[descriptor] = b" ".join(head.groups()).decode()
         elif not self._requests.get(descriptor):
-            self._requests[descriptor] = "a request"
+            self._requests[descriptor] = _UNKNOWN_REQUEST
         label = self._requests[descriptor]
 
         def describe(size: int) -> str:
@@ -170,12 +187,14 @@ class Sockets:
             with self._recording_errors(SEND, connection):
                 send = _socket.socket.sendall if is_whole else _socket.socket.send
                 size = send(connection, view, flags) or len(view) * is_whole
-        self._owner.note_effect(label or "a server")
+        self._owner.note_effect(label or "a server", is_blocking=connection.gettimeout() != 0)
         self._add(SEND, connection, size, sent=describe(size))
         return None if is_whole else size
 
     def _receive(self, connection: socket.socket, limit: int, flags: int = 0) -> bytes:
-        content = b""
+        content, descriptor = b"", connection.fileno()
+        # The proxy confirms TLS with the host's random bytes, which differ in each attempt.
+        responses = None if self._requests.get(descriptor) == "" else self._responses[descriptor]
         if (size := self._begin(RECEIVE, connection)) is not None:
             with _blocking(connection), contextlib.suppress(OSError):
                 while len(content) < size and (
@@ -186,10 +205,15 @@ class Sockets:
                 self._owner.link.differ("gets a shorter response")
         else:
             with self._recording_errors(RECEIVE, connection):
-                content = _socket.socket.recv(connection, limit, flags)
-        # The proxy confirms TLS with the host's random bytes, which differ in each attempt.
-        is_input = self._requests.get(connection.fileno()) != ""
-        self._add(RECEIVE, connection, len(content), content if is_input else b"")
+                is_http = self._requests.get(descriptor, _UNKNOWN_REQUEST) != _UNKNOWN_REQUEST
+                is_head = is_http and responses is not None and responses.is_before_head
+                receive = _receive_head if is_head and connection.gettimeout() != 0 else _socket.socket.recv
+                content = receive(connection, limit, flags)
+        self._add(RECEIVE, connection, len(content), content)
+        if responses is not None and self._owner.link.is_recording:
+            answers_head = self._requests.get(descriptor, "").startswith("HEAD ")
+            for number, part in responses.read(content, answers_head=answers_head):
+                self._owner.link.mix_stream(f"{self._name_of(descriptor)} {number}", part)
         return content
 
     def _receive_into(
@@ -233,10 +257,23 @@ def _error(number: int) -> OSError:
     return OSError(number, os.strerror(number))
 
 
+def _receive_head(connection: socket.socket, limit: int, flags: int) -> bytes:
+    """Like `recv`, but stop at the end of a response's head. A guest has no `MSG_PEEK` to find that.
+
+    Otherwise the random values after an `urlopen` without `read` would depend on how fast the body has come.
+    """
+    head = more = _socket.socket.recv(connection, min(limit, len(_END_OF_HEAD)), flags)
+    with _blocking(connection, 0), contextlib.suppress(BlockingIOError):
+        while more and len(head) < limit and not head.endswith(_END_OF_HEAD):
+            size = 1 if head[-1] in _END_OF_HEAD else min(limit - len(head), len(_END_OF_HEAD))
+            head += (more := _socket.socket.recv(connection, size))
+    return head
+
+
 @contextlib.contextmanager
-def _blocking(connection: socket.socket) -> Iterator[None]:
+def _blocking(connection: socket.socket, seconds: float = REPLAY_TIMEOUT_SECONDS) -> Iterator[None]:
     timeout = connection.gettimeout()
-    connection.settimeout(REPLAY_TIMEOUT_SECONDS)
+    connection.settimeout(seconds)
     try:
         yield
     finally:

@@ -1,4 +1,4 @@
-"""Gives a durable function's tasks and futures the same order in every attempt.
+"""Gives a durable function's tasks, futures and calls the same order in every attempt.
 
 asyncio keeps them in sets, and so orders them by their addresses: in `wait`, `as_completed` and task groups.
 """
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.guest.attempt import passing_on_handled_error
 from wetware.guest.tape.events import IN_FUNCTION
+from wetware.guest.unstarted import Call
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -54,8 +55,21 @@ def _create_task(
         return _Task(work, loop=loop, **options)
 
 
+def _number_calls() -> None:
+    initialize: Callable[..., None] = Call.__init__
+    numbers = itertools.count(1)  # that of futures can differ in a `retry`
+
+    def initialize_numbered(self: object, call: object) -> None:
+        initialize(self, call)
+        setattr(self, "_number", next(numbers) if IN_FUNCTION.get() else 0)  # noqa: B010 - as above
+
+    for name, method in ("__init__", initialize_numbered), ("__hash__", _number_of):
+        setattr(Call, name, method)
+
+
 def install(loop: asyncio.AbstractEventLoop) -> None:
-    """Number the tasks and futures that the function creates from now on."""
+    """Number the tasks, futures and calls that the function creates from now on."""
+    _number_calls()
     loop.set_task_factory(_create_task)  # type: ignore[arg-type]  # its protocol is generic
     vars(loop)["create_future"] = lambda: (_Future if IN_FUNCTION.get() else asyncio.Future)(loop=loop)
     # Replacing `gather` and `as_completed` would miss earlier imports of them.
