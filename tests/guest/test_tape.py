@@ -42,8 +42,8 @@ def draws_after(received, size, *, answers_head=False):
     for start in range(0, len(received), size):
         tape.add(Entry("readable", "1"))
         tape.add(Entry("receive", "1", size), content := received[start : start + size])
-        for number, part in responses.read(content, answers_head=answers_head):
-            tape.mix_stream(str(number), part)
+        for part in responses.read(content, answers_head=answers_head):
+            tape.mix_stream("1", part)
         drawn.append(tape.draw(16))
     assert len(set(drawn)) == len(drawn)
     return drawn

@@ -40,6 +40,8 @@ _RUNTIME_MODULES: Final = ("wetware.", "asyncio.", "importlib._bootstrap", "_fro
 _WRAPPING_MODULES: Final = frozenset({time_format.__name__, cpu_clocks.__name__})
 """They read a clock for their caller."""
 _SEEDING_MODULES: Final = frozenset({seeding.__name__, preload.__name__})
+_POOL_MODULES: Final = "httpcore"
+"""How often they check the expiry of connections depends on the timing of responses, also in a `retry`."""
 _RESCHEDULE: Final = asyncio.Timeout.reschedule.__code__
 
 
@@ -78,11 +80,12 @@ def _on_random_bytes(result: memoryview) -> None:
 
 
 def _read_monotonic(frame: FrameType, *, is_kept: bool = True) -> int:
-    if _reader_of(frame).startswith("wetware."):  # which may tell the host a deadline
+    if (reader := _reader_of(frame)).startswith("wetware."):  # which may tell the host a deadline
         return _State.real_ns()
     now = _State.real_ns() + _State.ahead
     if (link := _link_for(frame)) is None:
         return now
+    is_kept &= not reader.startswith(_POOL_MODULES)
     return link.tape.read_clock(Reading(time.time_ns(), now), is_kept=is_kept).monotonic
 
 

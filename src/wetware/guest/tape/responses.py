@@ -29,7 +29,6 @@ class Responses:
     """The responses on one connection. Bytes that are not HTTP count as a body."""
 
     def __init__(self) -> None:
-        self._count = 0
         self._next, self._line = _Line.STATUS, b""
         self._body_bytes = 0  # before the next line
         self._has_body, self._is_chunked, self._length = False, False, 0
@@ -39,19 +38,18 @@ class Responses:
         """Whether the next byte begins a response."""
         return self._next is _Line.STATUS and not (self._body_bytes or self._line)
 
-    def read(self, content: bytes, *, answers_head: bool) -> Iterator[tuple[int, bytes]]:
-        """Yield the parts of status lines and bodies, each with the number of its response."""
+    def read(self, content: bytes, *, answers_head: bool) -> Iterator[bytes]:
+        """Yield the parts of status lines and bodies."""
         stream = io.BytesIO(content)
         while stream.tell() < len(content):
             if self._body_bytes:
                 part = stream.read(min(self._body_bytes, len(content)))
                 self._body_bytes -= len(part)
-                yield self._count, part
+                yield part
                 continue
             part = stream.readline()
             if self._next is _Line.STATUS:
-                self._count += not self._line
-                yield self._count, part
+                yield part
             self._line += part
             if part.endswith(b"\n"):
                 self._interpret(self._line.strip().lower(), answers_head=answers_head)

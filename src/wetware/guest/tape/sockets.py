@@ -63,6 +63,9 @@ class Sockets:
         self._count = 0
         self._names: dict[int, str] = {}  # by descriptor, which also depends on when garbage is collected
         self._requests: dict[int, str] = {}  # the method and host of the latest one; empty in a handshake
+        # The number of the latest one. It names the response, since a `retry` may use other connections.
+        self._request_numbers: dict[int, int] = {}
+        self._request_count = 0
         self._responses = defaultdict[int, Responses](Responses)
         methods: dict[str, Callable[..., object]] = {
             "connect": self._connect,
@@ -92,6 +95,10 @@ class Sockets:
 
     def _name_of(self, descriptor: int) -> str:
         return self._names.get(descriptor) or f"descriptor {descriptor}"
+
+    def _mix(self, descriptor: int, kind: str, part: bytes) -> None:
+        request = self._request_numbers.get(descriptor) or f"connection {self._name_of(descriptor)}"
+        self._owner.link.mix_stream(f"{kind} {request}", part)
 
     # --- reads and writes
     def _begin(self, kind: str, connection: socket.socket) -> int | None:
@@ -138,13 +145,14 @@ class Sockets:
         if link.is_recording:
             link.add(Entry(kind, name, size, sent), content)
             if size < 0 and size != -errno.EAGAIN:
-                link.mix_stream(f"{name} errors", b"%d" % size)
+                self._mix(connection.fileno(), "error", b"%d" % size)
 
     def _connect(self, connection: socket.socket, address: tuple[object, ...]) -> None:
         """Connect, also in a replay. The proxy accepts at once, and a TCP connection stops the tape."""
         self._count += 1
         self._names[connection.fileno()] = str(self._count)
         self._responses.pop(connection.fileno(), None)
+        self._request_numbers.pop(connection.fileno(), None)
         self._begin(_CONNECT, connection)
         self._add(_CONNECT, connection, 0)
         _socket.socket.connect(connection, address)
@@ -168,6 +176,7 @@ class Sockets:
             self._requests[descriptor] = ""
         elif head := re.match(_REQUEST_HEAD, view[:_MAX_HEAD_BYTES]):
             self._requests[descriptor] = b" ".join(head.groups()).decode()
+            self._request_numbers[descriptor] = self._request_count = self._request_count + 1
         elif not self._requests.get(descriptor):
             self._requests[descriptor] = _UNKNOWN_REQUEST
         label = self._requests[descriptor]
@@ -212,8 +221,8 @@ class Sockets:
         self._add(RECEIVE, connection, len(content), content)
         if responses is not None and self._owner.link.is_recording:
             answers_head = self._requests.get(descriptor, "").startswith("HEAD ")
-            for number, part in responses.read(content, answers_head=answers_head):
-                self._owner.link.mix_stream(f"{self._name_of(descriptor)} {number}", part)
+            for part in responses.read(content, answers_head=answers_head):
+                self._mix(descriptor, "response", part)
         return content
 
     def _receive_into(
