@@ -2,7 +2,7 @@
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from versions import PREVIOUS_RELEASE, ROOT, checkout_or_skip, environment, formats, run_source
+from versions import PREVIOUS_RELEASE, checkout_or_skip, environment, formats, run_source
 
 import wetware
 
@@ -44,7 +44,7 @@ def saved_by(tmp_path, monkeypatch):
 
     def save(version, limits, size):
         (folder := tmp_path / "granted").mkdir()
-        env = environment(ROOT if version is None else checkout_or_skip(version), tmp_path)
+        env = environment(checkout_or_skip(version), tmp_path)
         run_source(env, SAVE, repr((limits, size, str(folder))), PRELUDE)
         monkeypatch.setenv("WW_DATA", env["WW_DATA"])
         return {"keep": "old", "limits": limits, "dirs": [wetware.Dir(folder, "/g", writable=True)]}

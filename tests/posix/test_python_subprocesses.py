@@ -212,7 +212,8 @@ async def test_usage_includes_the_memory_of_subprocesses(node, isolation):
     code = "import time; held = b'x' * (100 << 20); time.sleep(0.01)"
     source, usage = f"import subprocess; subprocess.run(['python', '-c', {code!r}], check=True)", Usage()
     assert (await node.run(source, usage=usage, isolation=isolation)).ok
-    assert 100 << 20 < usage.memory < 200 << 20
+    interpreter = (await node.run("1", isolation=isolation)).memory
+    assert 100 << 20 < usage.memory < (104 << 20) + 2 * interpreter
 
 
 @pytest.mark.parametrize("count", [True, -1, "2"])

@@ -5,6 +5,7 @@ from isolation_modes import OTHER_MODE_NIGHTLY
 
 from wetware import Limits
 from wetware.process.reasons import Exited, Limit, Trapped
+from wetware.wasm.memory.memory_budget import without_allowance
 
 pytestmark = OTHER_MODE_NIGHTLY
 
@@ -80,7 +81,7 @@ async def test_the_native_stack_counts_against_the_memory_limit(node, isolation)
     plain = await node.run(ENDLESS_JSON, **options)
     deep = await node.run(f"{ENDLESS_JSON}parse()", **options)
     assert deep.value == "too deep"
-    tight = Limits(memory=plain.memory + 4 * MIB)
+    tight = Limits(memory=without_allowance(plain.memory) + 9 * MIB)
     assert (await node.run(ENDLESS_JSON, limits=tight, **options)).ok
     ended = await node.run(f"{ENDLESS_JSON}parse()", limits=tight, **options)
     assert isinstance(ended.reason, Limit)
