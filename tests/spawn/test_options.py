@@ -323,7 +323,8 @@ async def test_resumed_session_keeps_its_arguments_unless_it_gets_new_ones(tmp_p
 @NEEDS_PYTHON_GUESTS
 @pytest.mark.parametrize("command", ["job use q", "service run s -d", "function start --name f"])
 async def test_every_kind_of_work_can_be_isolated_from_the_command_line(command, tmp_path):
-    (program := tmp_path / "a.py").write_text("async def f(): await sleep(3600)")
+    source = "item" if "job" in command else "async def f(): await sleep(3600)"
+    (program := tmp_path / "a.py").write_text(source)
     async with spawn_paths(tmp_path) as world, asyncio.timeout(120):
         world.name, world.started = "isolated", asyncio.Future()
         await world.ww(*command.split(), "--isolated", f"--env={MARKER}=isolated", program)

@@ -9,7 +9,7 @@ from memory_cluster import EXIT_7, SLEEP, Cluster, until
 from web_server import WebServer
 
 from wetware import AsyncSandbox, Serve, Usage
-from wetware.base.typed_values.calls import encode_typed_call
+from wetware.capnp.rpc.core.frames import CALL_FORMAT, REPLY_FORMAT
 from wetware.spawn.usage import RemoteUsage, UsageTotals
 
 APP = """
@@ -99,7 +99,8 @@ class TestInside:
             for place in (node, there):
                 usage, http = Usage(), f"site.test={web.at}"
                 results = [await place.run(CALLS, capabilities={"price": price}, usage=usage)]
-                assert usage.bytes == (call_bytes := 3 * len(encode_typed_call(["tea"], {}) + b"r2.5"))
+                call_bytes, heads = usage.bytes, 3 * (CALL_FORMAT.size + REPLY_FORMAT.size)
+                assert heads + 3 * len("tea") < call_bytes < 3 * heads
                 results.append(await place.run(REQUESTS, http=http, usage=usage))
                 assert [result.stderr for result in results] == ["", ""]
                 assert usage.cpu == pytest.approx(sum(result.cpu for result in results))

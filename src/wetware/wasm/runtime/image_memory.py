@@ -55,8 +55,11 @@ __all__ = [
     "idle_memory_of",
 ]
 
-ESTIMATED_DIRTY_BYTES: Final = 4 << 20
-"""The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
+ESTIMATED_DIRTY_BYTES: Final = 63 << 16
+"""The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured.
+
+With its tables, a subprocess must fit the limits that it did in 0.3.0 (`test_memory_allowance.py`).
+"""
 MAX_POOLED_MEMORIES: Final = CONCURRENT_RUNS + 6
 POOL_SIZE_EVICTION_THRESHOLD: Final = 8
 MAX_AUXILIARY_MEMORY_BYTES: Final = 1 << 20
