@@ -4,6 +4,7 @@ import datetime as dt
 import enum
 from dataclasses import dataclass, field
 from itertools import count
+from types import SimpleNamespace
 from typing import NamedTuple, NotRequired, TypedDict
 
 import pydantic
@@ -14,7 +15,7 @@ from wetware.base.typed_values.packing import pack
 from wetware.base.typed_values.stand_ins import EnumMember
 from wetware.base.typed_values.unpacking import Unpacker
 from wetware.base.values.declared_fields import HintMismatchError
-from wetware.base.values.plain_values import to_sendable
+from wetware.base.values.plain_values import sent_rows, to_sendable
 from wetware.errors import TypedValueError
 from wetware.spawn.calls.reply_forms import ResultHint
 from wetware.spawn.calls.typed import convert_value, converting_each
@@ -181,3 +182,55 @@ def test_long_lists_are_copied_one_at_a_time():
     lists = [[number] * 10_000 for number in range(3)]
     assert len(list(converting_each([lists], [list[tuple]], "lists"))) > len(lists)
     assert convert_value(lists, list[tuple], "lists") == [tuple(each) for each in lists]
+
+
+def received(value):
+    return finish(Unpacker().unpacking(pack(value)))
+
+
+@dataclass
+class Price:
+    amount: int
+
+
+class DoubledBySetter(Price):
+    def __setattr__(self, name, value):
+        super().__setattr__(name, 2 * value)
+
+
+class DoubledByProperty(Price):
+    amount = property(lambda self: 2 * self._amount, lambda self, value: setattr(self, "_amount", value))
+
+
+class DoubledByConstructor(Price):
+    def __init__(self, amount):
+        self.amount = 2 * amount
+
+
+@dataclass
+class DoubledAfterwards(Price):
+    def __post_init__(self):
+        self.amount *= 2
+
+
+@pytest.mark.parametrize(
+    "kind", [DoubledBySetter, DoubledByProperty, DoubledByConstructor, DoubledAfterwards]
+)
+def test_class_that_changes_a_field_in_any_way_refuses_a_record(kind):
+    records = received([Price(1), Price(2)])
+    assert convert_value(records, list[Price], "prices") == [Price(1), Price(2)]
+    with pytest.raises(TypeError, match="makes of it"):
+        convert_value(records, list[kind], "prices")
+
+
+@pytest.mark.parametrize("name", ["class", "a b", "ﬁ", "each", "fields", "key_0", "__x"])
+def test_field_of_any_name_is_read(name):
+    record = SimpleNamespace(**{name: 1})
+    assert sent_rows([record], {name: ("a'\n", None)}) == ([{"a'\n": 1}], {})
+
+
+def test_changing_a_record_leaves_the_received_data_alone():
+    packed = pack([Price(1), Price(2)])
+    first = finish(Unpacker().unpacking(packed))
+    first[0].amount = 7
+    assert [first[0].amount, finish(Unpacker().unpacking(packed))[0].amount] == [7, 1]

@@ -64,7 +64,7 @@ class Record(StandIn):
         return self._values[name]
 
     def __setitem__(self, name: str, value: object) -> None:
-        self._values[name] = value
+        self._values = self._values | {name: value}  # the received data may have other readers
         self._unset = [each for each in self._unset if each != name]
 
     def __iter__(self) -> Iterator[str]:
@@ -92,11 +92,11 @@ _set_values: Final = vars(Record)["_values"].__set__
 
 
 def records_of(name: str, unset: Sequence[str], rows: Sequence[dict[str, object]]) -> list[Record]:
-    """Return a record with a copy of each row."""
+    """Return a record for each row."""
     records = list(map(object.__new__, repeat(Record, len(rows))))
     any(map(_set_name, records, repeat(name)))
     any(map(_set_unset, records, repeat(unset)))
-    any(map(_set_values, records, map(dict.copy, rows)))
+    any(map(_set_values, records, rows))
     return records
 
 

@@ -19,6 +19,7 @@ from collections.abc import ItemsView, KeysView, ValuesView
 from contextlib import suppress
 from functools import lru_cache, partial
 from itertools import chain, repeat
+from keyword import iskeyword
 from operator import itemgetter, setitem
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final
@@ -93,12 +94,24 @@ def are_flat(rows: Iterable[dict[Any, object]]) -> bool:
     return _SCALAR_TYPES.issuperset(map(type, chain.from_iterable(map(dict.values, rows))))
 
 
+@lru_cache(1024)
+def _row_reader(*fields: tuple[str, str]) -> Callable[[Iterable[object]], list[dict[str, object]]]:
+    """Compile a function that reads attributes as keys. It takes half the time of a loop with `getattr`."""
+    items = []
+    for index, (name, _) in enumerate(fields):
+        is_plain = name.isascii() and name.isidentifier() and not iskeyword(name)
+        value = f"each.{name}" if is_plain else f"getattr(each, fields[{index}][0])"
+        items.append(f"key_{index}: {value}")
+    names = {f"key_{index}": key for index, (_, key) in enumerate(fields)} | {"fields": fields}
+    source = f"lambda records: [{{{', '.join(items)}}} for each in records]"
+    return eval(source, names)  # type: ignore[no-any-return]  # noqa: S307 - as `dataclass` does
+
+
 def sent_rows(
     records: Sequence[object], fields: _Fields
 ) -> tuple[list[dict[str, object]], dict[str, Declared | None]]:
     """Return each record's fields, without secrets, and the hints of the keys that have more than scalars."""
-    pairs = [(name, key) for name, (key, _) in fields.items()]
-    rows = [{key: getattr(record, name) for name, key in pairs} for record in records]
+    rows = _row_reader(*[(name, key) for name, (key, _) in fields.items()])(records)
     nested: dict[str, Declared | None] = {}
     for key, inner in () if are_flat(rows) else dict(fields.values()).items():
         if not _SCALAR_TYPES.issuperset(map(type, map(itemgetter(key), rows))):
