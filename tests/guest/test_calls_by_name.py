@@ -29,6 +29,9 @@ class Host:
     def echo(self, value):
         return value
 
+    async def call_back(self, callback: Proxy):
+        return await callback()
+
     def handle(self):
         return exported(self.echo)
 
@@ -132,6 +135,12 @@ async def use_handle():
 async def main():
     await host.echo(0)
     assert [*pool.map(asyncio.run, [together(1), after_timeout(2), use_handle()])] == [1, 2, 3]
+asyncio.run(main())
+""",
+    "callback of a thread while the loop is blocked": """
+async def main():
+    await host.echo(0)
+    assert pool.submit(asyncio.run, host.call_back(lambda: 7)).result() == 7
 asyncio.run(main())
 """,
     "after the loop has closed": """

@@ -49,6 +49,17 @@ def draws_after(received, size, *, answers_head=False):
     return drawn
 
 
+def test_random_bytes_depend_on_each_response_but_not_on_the_order_of_their_requests():
+    def drawn_after(*bodies):
+        tape = Tape(SEED, [], {})
+        for number, body in enumerate(bodies):
+            tape.mix_stream(str(number), body)
+        return tape.draw(16)
+
+    assert drawn_after(b"a", b"b") == drawn_after(b"b", b"a")
+    assert len({drawn_after(*[b"a"] * count) for count in range(4)}) == 4
+
+
 def test_random_bytes_depend_only_on_the_status_and_the_body_of_responses():
     ok, last = (
         b"HTTP/1.1 200 OK\r\n",

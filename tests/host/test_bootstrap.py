@@ -211,3 +211,11 @@ async def test_guest_gets_access_only_to_its_own_process(node, talking, over_the
     assert await process.monitor() == Killed()
     assert (await theirs.info()).info.state.name != "EXITED"
     assert local(theirs) is None
+
+
+async def test_login_after_the_end_of_its_process_gets_no_executor(node):
+    process, plan = await node.spawn(SLEEP, channel="stream"), SpawnPlan(executor=True)
+    assert node.guests.services(plan, process).session.exec
+    await process.kill()
+    await process.monitor()
+    assert not node.guests.services(plan, process).session.exec

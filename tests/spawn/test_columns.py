@@ -223,6 +223,19 @@ def test_class_that_changes_a_field_in_any_way_refuses_a_record(kind):
         convert_value(records, list[kind], "prices")
 
 
+@dataclass
+class Order:
+    amount: int
+    status: str = field(default="new", init=False)
+
+
+def test_field_that_the_constructor_does_not_take_is_not_lost_silently():
+    paid = Order(1)
+    paid.status = "paid"
+    with pytest.raises(TypeError, match=r"status must be what Order\(\) makes of it"):
+        convert_value(received([paid]), list[Order], "orders")
+
+
 @pytest.mark.parametrize("name", ["class", "a b", "ﬁ", "each", "fields", "key_0", "__x"])
 def test_field_of_any_name_is_read(name):
     record = SimpleNamespace(**{name: 1})

@@ -417,9 +417,14 @@ TWO_REQUESTS = {
         slow.connect(); fast.connect(); slow.request("POST", "/slow"); fast.request("POST", "/")
         for each in fast, slow: paid.append(each.getresponse().read().decode())""",
 }
+TWO_REQUESTS["call with a timeout"] = TWO_REQUESTS["async"].replace(
+    "[-4:])", "[-4:]); await asyncio.wait_for(app.do('book'), 0.1)"
+)
 
 
-@pytest.mark.parametrize("kind", ["async", pytest.param("blocking", marks=NIGHTLY)])
+@pytest.mark.parametrize(
+    "kind", ["call with a timeout", *(pytest.param(each, marks=NIGHTLY) for each in ("async", "blocking"))]
+)
 async def test_cancelled_replay_sends_nothing_while_it_gets_a_stored_response(tmp_path, monkeypatch, kind):
     append = call_journal.CallJournal.append_chunk
 

@@ -21,6 +21,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.steps import Place
 from wetware.guest import host, threads
+from wetware.spawn.calls.actor_role import IN_ACTOR
+from wetware.spawn.calls.object_server import has_started_method
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Coroutine, Iterator
@@ -41,8 +43,6 @@ _RPC_MODULE_PREFIXES: Final = (
     "wetware.guest.blocking_calls",
 )
 """The modules whose code changes the state of the RPC connection, or of a relayed call."""
-_METHOD_CALLER: Final = "wetware.spawn.calls.object_server"
-"""It calls exported methods beneath the RPC code, but at points where they may use the connection."""
 
 
 class Relay:
@@ -182,7 +182,7 @@ def _advance_forwarded_calls(loop: GuestLoop, callback: Callable[[], None] | Non
                 loop.call_soon_threadsafe(callback)
             if not loop.is_running() or _is_in_user_callback(loop):
                 with _replace_running_loop(loop):
-                    if loop.is_running():
+                    if loop.is_running() and IN_ACTOR[0]:
                         _hold_incoming_calls(loop)
                     loop.run_selected_callbacks(partial(_serves_calls, _FORWARDED), None)
     finally:
@@ -233,7 +233,7 @@ def _is_in_user_callback(loop: Any) -> bool:
         module = str(frame.f_globals.get("__name__"))
         if module.startswith(_RPC_MODULE_PREFIXES) or (frame is innermost and module.startswith("asyncio.")):
             return False
-        if module == _METHOD_CALLER or frame.f_code is Handle._run.__code__:  # noqa: SLF001 - as above
+        if has_started_method(frame) or frame.f_code is Handle._run.__code__:  # noqa: SLF001 - as above
             return True
         frame = frame.f_back
     return False

@@ -253,6 +253,8 @@ class Guests:
     def services(self, plan: SpawnPlan, process: Process) -> GuestServices:
         """Build what a process has besides its named capabilities."""
         are_many = len(plan.capabilities or ()) >= BRIEF_VALUES
+        if not process.entry.live:  # it has no account any more, whose revocation would end its executor
+            plan = changed(plan, executor=False)
         return GuestServices(
             self.session(process, changed(plan, capabilities=None) if are_many else plan),
             lambda: ProcessFacade(ExecutorFacade(self, process), process),

@@ -81,7 +81,7 @@ class Tape:
     ) -> None:
         self._seed, self._state, self._draws = seed, seed, 0
         self._streams: dict[str, blake2b] = {}
-        self._of_streams = 0  # their digests, combined without an order
+        self._of_streams = 0  # their digests, added up, so that their order does not count
         self._recorded = deque(recorded)
         self._pending: list[Entry] = []
         self._has_input = self._has_output = False  # whether `_pending` matters, and only through sends
@@ -202,15 +202,15 @@ class Tape:
         self._state, self._draws = digest.digest(), 0
 
     def mix_stream(self, name: str, part: bytes) -> None:
-        """Make random bytes depend on the next part of a stream, but not on how its bytes are split."""
+        """Make random bytes depend on a stream's next part, but not on its name or on how it is split."""
         if not part:  # or the same bytes would be drawn again
             return
         if (digest := self._streams.get(name)) is None:
-            digest = self._streams[name] = blake2b(f"{name}\0".encode(), key=self._seed, person=b"stream")
+            digest = self._streams[name] = blake2b(key=self._seed, person=b"stream")
         else:
-            self._of_streams ^= int.from_bytes(digest.digest())
+            self._of_streams -= int.from_bytes(digest.digest())
         digest.update(part)
-        self._of_streams ^= int.from_bytes(digest.digest())
+        self._of_streams += int.from_bytes(digest.digest())
         self._draws = 0
 
     def draw(self, size: int) -> bytes:

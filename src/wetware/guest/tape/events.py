@@ -135,8 +135,8 @@ class Events:
         while self.link.is_replaying and self._replay_one(finish_replay):
             pass
         previous = ""
-        while self.inbox and not self.link.is_replaying:
-            kind, subject = next(iter(self.inbox))
+        while self.inbox and not self.link.is_replaying and (due := self._next_due()):
+            kind, subject = due
             # Timers come together. Otherwise a task could start a request although its deadline has passed.
             if self.link.is_recording and not (previous == kind == TIMER or self._may_interrupt()):
                 self.wake()
@@ -145,6 +145,11 @@ class Events:
             if (event := self.sources[kind](subject)) not in (None, WAITING):
                 self.deliver(kind, subject, event)
                 previous = kind
+
+    def _next_due(self) -> tuple[str, str] | None:
+        """While a function's calls are held for its cancellation, that must not make them time out."""
+        held = TIMER if self.link.awaits_cancellation else ""
+        return next((each for each in self.inbox if each[0] != held), None)
 
     def _may_interrupt(self) -> bool:
         return self._iterations >= MAX_BUSY_ITERATIONS or not self.is_busy

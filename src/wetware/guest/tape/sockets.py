@@ -63,7 +63,7 @@ class Sockets:
         self._count = 0
         self._names: dict[int, str] = {}  # by descriptor, which also depends on when garbage is collected
         self._requests: dict[int, str] = {}  # the method and host of the latest one; empty in a handshake
-        # The number of the latest one. It names the response, since a `retry` may use other connections.
+        # The latest one's number. It tells responses apart, since a `retry` may use other connections.
         self._request_numbers: dict[int, int] = {}
         self._request_count = 0
         self._responses = defaultdict[int, Responses](Responses)
