@@ -47,8 +47,7 @@ class _Application(FastAPI):
             title="wetware gateway",
             version=__version__,
             openapi_url=openapi_url,
-            docs_url=None,  # these pages load scripts from other hosts
-            redoc_url=None,
+            docs=None,  # these pages load scripts from other hosts
             redirect_slashes=False,
         )
         self._unknown_route = unknown_route

@@ -35,7 +35,7 @@ ALL_EXTRAS: Final = {
     "crypto": Extra("cryptography, bcrypt and LangGraph's serializers in the sandbox"),
     "gateway": Extra(
         "ww gateway",
-        ("fastapi>=0.171,<1", "mcp>=2.4.1,<3", "python-multipart>=0.0.38", "uvicorn>=0.59.1,<0.60"),
+        ("fastapi>=0.173,<1", "mcp>=2.4.1,<3", "python-multipart>=0.0.38", "uvicorn>=0.59.1,<0.60"),
     ),
     "mcp": Extra("ww mcp", ("mcp>=2.4.1,<3",)),
     "etcd": Extra("a key-value store in etcd", ("aetcd>=1.0,<2",)),
