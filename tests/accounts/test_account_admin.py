@@ -65,7 +65,7 @@ async def test_process_of_a_tenant_sees_only_processes_of_that_tenant(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = [await cluster.login(name) for name in cluster.keys]
         guests, executors = cluster.nodes[0].guests, []
-        guests.attach = lambda _process, session, _trace: executors.append(local(session.exec))
+        guests.connect = lambda plan, process: executors.append(local(guests.session(process, plan).exec))
         start = guests.executor.start
         guests.executor.start = lambda plan: (plan.connect(process := start(plan)), process)[1]
         hers, sibling = await ada.node.spawn(SLEEPER), await bob.node.spawn(SLEEPER)

@@ -139,7 +139,7 @@ async def test_keyed_call_never_passes_parts_that_its_key_does_not_cover(monkeyp
     store = Store()
     if has_journal:
         keys = SimpleNamespace(next_call=lambda *_: SimpleNamespace(name="call"))
-        journal = SimpleNamespace(keys=keys, call=lambda _name, _label, send, **_: send())
+        journal = SimpleNamespace(keys=keys, names={}, call=lambda _name, _label, send, **_: send())
         target = JournaledGrant(exported(store), journal, "store")
     else:
         monkeypatch.setattr(NamedObject, "_look_up", lambda _: asyncio.sleep(0, HostObject(hook_of(held))))

@@ -338,8 +338,8 @@ def link_if_free(loop: GuestLoop) -> GuestLink | None:
 
 
 def link_on(loop: GuestLoop) -> GuestLink:
-    """Like `link_if_free`, but raises `LocalError`."""
-    if (link := loop.link or link_if_free(loop)) is None:
+    """Like `link_if_free`, but raises `LocalError`. Outside a guest, the loop is of another class."""
+    if (link := getattr(loop, "link", None) or link_if_free(loop)) is None:
         raise LocalError(
             "this program is already connected to its host in another event loop: close that loop first"
         )

@@ -116,9 +116,10 @@ def sent_rows(
     for key, inner in () if are_flat(rows) else dict(fields.values()).items():
         if not _SCALAR_TYPES.issuperset(map(type, map(itemgetter(key), rows))):
             nested[key] = inner
-            kinds = {row[key].__class__ for row in rows}
-            for row in rows if "secret" in map(conversion_of, kinds) else ():
-                if conversion_of(row[key].__class__) == "secret":
+            kinds: set[type] = {row[key].__class__ for row in rows}
+            secrets = {kind for kind in kinds if conversion_of(kind) == "secret"}
+            for row in rows if secrets else ():
+                if row[key].__class__ in secrets:
                     del row[key]
     return rows, nested
 
