@@ -129,6 +129,10 @@ class BrokenError(WetwareError):
     """The operation failed for an external reason, such as a lost connection or a dead node."""
 
 
+STORE_STOPPED = "store-stopped"
+"""The `error_code` of a stopping node's store. Unlike `NodeStoppingError`, it can follow effects."""
+
+
 class NodeStoppingError(BrokenError):
     """A node has refused a request because it is stopping. The request can safely go elsewhere."""
 

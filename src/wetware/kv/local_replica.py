@@ -20,7 +20,7 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.versions import describe_outdated
-from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.errors import STORE_STOPPED, BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_fence import CopyFence, FencedClientServer
 from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
@@ -108,7 +108,8 @@ class LocalReplica:
     def check_not_stopped(self) -> None:
         """Raise `BrokenError` if `stop` was called."""
         if self.is_stopped:
-            raise BrokenError("this node is stopping: use another node, or start this one again")
+            problem = "this node is stopping: use another node, or start this one again"
+            raise BrokenError(problem).with_code(STORE_STOPPED)
 
     @contextlib.asynccontextmanager
     async def _opening(self) -> AsyncIterator[None]:
