@@ -169,6 +169,7 @@ def test_one_request_makes_both_sides_take_frames():
     assert pair.sent() == []
 
 
+@pytest.mark.interpreted  # replaces a constant
 def test_peer_that_only_echoes_the_request_gets_json(monkeypatch):
     monkeypatch.setattr(decode, "ADAPTER", [])
     pair = Pair()
