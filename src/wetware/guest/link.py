@@ -329,6 +329,8 @@ def pinned_loop() -> Iterator[GuestLoop]:
 
 def link_if_free(loop: GuestLoop) -> GuestLink | None:
     """Return the connection for the running loop, opening it if necessary; None if another needs it."""
+    if (own := getattr(loop, "link", None)) is not None:  # outside a guest, the loop is of another class
+        return cast("GuestLink", own)
     with CLAIMING:
         if not CONNECTIONS:
             host.require_sandbox()
@@ -338,8 +340,8 @@ def link_if_free(loop: GuestLoop) -> GuestLink | None:
 
 
 def link_on(loop: GuestLoop) -> GuestLink:
-    """Like `link_if_free`, but raises `LocalError`. Outside a guest, the loop is of another class."""
-    if (link := getattr(loop, "link", None) or link_if_free(loop)) is None:
+    """Like `link_if_free`, but raises `LocalError`."""
+    if (link := link_if_free(loop)) is None:
         raise LocalError(
             "this program is already connected to its host in another event loop: close that loop first"
         )

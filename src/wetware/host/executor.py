@@ -151,7 +151,6 @@ class Executor:
         """The number of processes that have ended, by kind of exit reason; "error" is a non-zero code."""
         self.capability_of: Callable[[Process], Server] = _fail_without_node
         """Creates the capability for a process. Set by the node."""
-        """Calls a guest's own handler to pause (True) or resume (False). Set by `Guests`."""
         self.remote_nodes: RemoteNodes | None = None
         """Knows the node's id, and its processes' children on other nodes. Set by `Guests`."""
         self.on_linked_exit: Callable[[Entry, Hashable, ExitReason], None] = _fail_without_remote_links
