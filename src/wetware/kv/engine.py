@@ -25,10 +25,19 @@ class Engine(Protocol):
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """Return the items for the given keys, omitting missing keys, and the store's revision."""
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         """Return a page of the items with `prefix`, whether more follow, and the store's revision.
 
-        The engine may omit the items whose version is at most `since`.
+        The engine may omit the items whose version is at most `since`. Without `values`, it may return empty
+        values.
+        """
+
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """Return the number of keys with `prefix`, and the bytes of those keys and their values.
+
+        The result need not be from one moment. The store may have to visit each key.
         """
 
     async def commit(self, transaction: Transaction) -> Committed:
@@ -39,10 +48,13 @@ class Engine(Protocol):
             RemoteError: the transaction's lease has ended.
         """
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """Wait for events after the revision `since`.
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
+        """Wait for events after the revision `since`, of keys with the prefix, or with one of several.
 
-        Return the list of events, and the revision up to which that list is complete.
+        Return the list of events, and the revision up to which that list is complete. Without `values`, the
+        event of a write may have an empty value.
 
         Raises:
             CompactedError: some of the events were compacted.
