@@ -146,3 +146,24 @@ async def test_invalid_keys_values_and_leases_are_rejected(store):
         await store.put("a", b"x" * (1 << 20))
     with pytest.raises(LimitError, match="1 to 86400 seconds"):
         await store.lease(0.1).__aenter__()
+
+
+@pytest.mark.slow
+async def test_engine_watches_several_prefixes_and_measures_without_values(store, engine):
+    since = await store.revision()
+    for key in ("a/1", "b/1", "c/1", "c/é"):
+        await store.put(key, "12345")
+    await store.delete("a/1")
+    seen = []
+    while len(seen) < 4:
+        events, since = await engine.events(("a/", "c/"), since, values=False)
+        seen += [(key, value is None) for key, value, _ in events]
+    assert seen == [("a/1", False), ("c/1", False), ("c/é", False), ("a/1", True)]
+    items, more, _ = await engine.page("c/", "", 10, values=False)
+    assert ([(item.key, item.value) for item in items], more) == ([("c/1", b""), ("c/é", b"")], False)
+    assert await engine.measure("c/") == (2, 17)
+    assert await engine.measure("d") == (0, 0)
+    with pytest.raises(RemoteError, match="only the cluster's nodes"):
+        await store.capability.measure(prefix="")
+    with pytest.raises(RemoteError, match="only the cluster's nodes"):
+        await store.capability.watch(only=["a"])

@@ -1,4 +1,4 @@
-"""An etcd that requires client certificates and a login; idle connections; compaction."""
+"""An etcd that requires client certificates and a login; idle connections."""
 
 import asyncio
 
@@ -9,8 +9,7 @@ from etcd_server import HAS_ETCD, etcd_server
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.kv import Store
 from wetware.kv.core.lease_times import etcd_renewal_interval
-from wetware.kv.core.transaction import CompactedError, Lease
-from wetware.kv.etcd.compaction import Compactor
+from wetware.kv.core.transaction import Lease
 from wetware.kv.server import StoreService
 
 pytestmark = pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
@@ -130,24 +129,3 @@ async def test_idle_etcd_connection_is_dropped_and_is_reopened_by_the_next_call(
         await asyncio.wait(connection._tasks)
     assert connection.current is None
     assert (await etcd.get(["a"]))[0] == []
-
-
-async def test_compaction_keeps_recent_history_and_a_warning_is_given_if_etcd_is_never_compacted(
-    etcd, monkeypatch
-):
-    monkeypatch.setattr("wetware.kv.etcd.compaction.WARN_AT_REVISIONS", 5)
-    store, compactor = Store(StoreService(lambda: etcd).handle()), Compactor(etcd.keys, 3600)
-    assert not await etcd.compactor.history_growth_warning()
-    old = [await store.put("a", "old") for _ in range(5)]
-    await compactor.compact(lambda: 0)
-    new = await store.put("a", "new")
-    await compactor.compact(lambda: 3599)
-    await etcd.compactor.compact(lambda: 9999)  # its address has no `compact=`
-    assert "--auto-compaction-retention" in await etcd.compactor.history_growth_warning()
-
-    await compactor.compact(lambda: 3600)
-    with pytest.raises(CompactedError):
-        await store.changes("a", old[0])
-    assert (await store.changes("a", old[-1]))[0] == [("a", b"new", new)]
-    assert not await compactor.history_growth_warning()
-    assert not await etcd.compactor.history_growth_warning()

@@ -4,6 +4,7 @@ import asyncio
 
 from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
 from wetware.kv.core.keyspace import Keyspace
+from wetware.kv.engine import measure_by_listing
 
 
 class SimulatedStore:
@@ -42,9 +43,12 @@ class SimulatedStore:
         await self._wait()
         return [item for key in keys if (item := self.keyspace.get(key))], self.keyspace.revision
 
-    async def page(self, prefix, after, limit, since=0):
+    async def page(self, prefix, after, limit, since=0, *, values=True):
         await self._wait()
-        return *self.keyspace.page(prefix, after, limit), self.keyspace.revision
+        return *self.keyspace.page(prefix, after, limit, values=values), self.keyspace.revision
+
+    async def measure(self, prefix):
+        return await measure_by_listing(self, prefix)
 
     async def commit(self, transaction):
         await self._wait()
@@ -58,7 +62,7 @@ class SimulatedStore:
             raise OutcomeUnknownError("the answer was lost")
         return committed
 
-    async def events(self, prefix, since):
+    async def events(self, prefix, since, *, values=True):
         while True:
             self._reach()
             found, revision = self.keyspace.events(prefix, since)

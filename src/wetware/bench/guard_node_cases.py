@@ -20,6 +20,7 @@ from wetware.host.account_sessions import AccountSessions
 from wetware.kv.core.entries import apply, encode_commit_entry, outcome_of
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.embedded import EmbeddedEngine
+from wetware.kv.engine import measure_by_listing
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.kv.watches import AwaitedWatch, Watches
@@ -143,10 +144,15 @@ class _MemoryEngine:
         self._traffic.messages += 1
         return [item for key in keys if (item := self.keyspace.get(key))], self.keyspace.revision
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         self._traffic.messages += 1
         del since  # the caller filters
-        return *self.keyspace.page(prefix, after, limit), self.keyspace.revision
+        return *self.keyspace.page(prefix, after, limit, values=values), self.keyspace.revision
+
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        return await measure_by_listing(self, prefix)
 
     async def commit(self, transaction: Transaction) -> Committed:
         loop = asyncio.get_running_loop()
@@ -163,7 +169,10 @@ class _MemoryEngine:
             applied.set_result(apply(self.keyspace, entry))
         self._watches.answer_all(self.keyspace)
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
+        del values
         self._watches.add(watch := AwaitedWatch(prefix, since), self.keyspace)
         return await watch.future
 

@@ -91,7 +91,7 @@ class BlobReferences:
 
     async def _read_changes(self, since: int) -> int:
         async with asyncio.timeout(EVENT_TIMEOUT_SECONDS):
-            events, revision = await self._store.events("", since)
+            events, revision = await self._store.events("", since, values=False)
         await self._read(
             {
                 key.removeprefix(RECORD_PREFIX)
@@ -105,7 +105,7 @@ class BlobReferences:
         keys, after, more = set(self._holds), "", True
         self._outdated.clear()
         while more:
-            records, more, _ = await self._store.page(RECORD_PREFIX, after, MAX_PAGE_ITEMS)
+            records, more, _ = await self._store.page(RECORD_PREFIX, after, MAX_PAGE_ITEMS, values=False)
             for record in records:
                 after = record.key
                 keys.add(after.removeprefix(RECORD_PREFIX))

@@ -519,15 +519,25 @@ class ClusterStore:
         """See `Engine.get`."""
         return await self._read(lambda engine: engine.get(keys))
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
-        return await self._read(lambda engine: engine.page(prefix, after, limit, since))
+        return await self._read(lambda engine: engine.page(prefix, after, limit, since, values=values))
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """See `Engine.measure`."""
+        return await self._read(lambda engine: engine.measure(prefix))
+
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
         """See `Engine.events`. Waits indefinitely, also while the store is unreachable."""
-        return await self._read_events_since(prefix, since, self.own.divergences)
+        return await self._read_events_since(prefix, since, self.own.divergences, values=values)
 
-    def _resume_watch(self, prefix: str, since: int) -> Coroutine[Any, Any, tuple[list[Event], int]]:
+    def _resume_watch(
+        self, prefix: str | tuple[str, ...], since: int
+    ) -> Coroutine[Any, Any, tuple[list[Event], int]]:
         """Retry a watch after the replica that served it has stopped, since a new one may replace it."""
         divergences = self.own.divergences
 
@@ -539,11 +549,13 @@ class ClusterStore:
 
         return resume()
 
-    async def _read_events_since(self, prefix: str, since: int, divergences: int) -> tuple[list[Event], int]:
+    async def _read_events_since(
+        self, prefix: str | tuple[str, ...], since: int, divergences: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
         async def events(engine: Engine) -> tuple[list[Event], int]:
             if self.own.divergences != divergences:  # `since` may be a revision of the abandoned history
                 raise CompactedError("this node's replica was replaced: read the items again")
-            return await engine.events(prefix, since)
+            return await engine.events(prefix, since, values=values)
 
         return await self._read(events, forever=True)
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.builder import MessageBuilder, root_template
 from wetware.errors import BrokenError, OutcomeUnknownError
-from wetware.kv.changed_items import ChangedItems
+from wetware.kv.changed_items import KEYS_PER_STEP, ChangedItems
 from wetware.kv.core.entries import (
     OPEN_RESERVE_ENTRY,
     NewerEntryError,
@@ -297,13 +297,24 @@ class EmbeddedEngine:
         found = [item for key in keys if (item := self.keyspace.get(key)) is not None]
         return found, self.keyspace.revision
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
         await self.node.barrier()
         if since:
             return await self._machine.changed.page(prefix, after, limit, since)
-        items, more = self.keyspace.page(prefix, after, limit)
+        items, more = self.keyspace.page(prefix, after, limit, values=values)
         return items, more, self.keyspace.revision
+
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """See `Engine.measure`."""
+        await self.node.barrier()
+        count, size, after = 0, 0, ""
+        while keys := self.keyspace.keys(prefix, after, KEYS_PER_STEP):
+            count, size, after = count + len(keys), size + sum(map(self.keyspace.size_of, keys)), keys[-1]
+            await asyncio.sleep(0)
+        return count, size
 
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
@@ -321,8 +332,11 @@ class EmbeddedEngine:
         self.node.put_nowait(answer, b"", encode_commit_entry(transaction))
         return answer
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
         """See `Engine.events`."""
+        del values  # they are in memory anyway
         watch = AwaitedWatch(prefix, since)
         self.watches.add(watch, self.keyspace)
         try:

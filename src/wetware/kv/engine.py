@@ -7,12 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, key_size
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
 
-__all__ = ["Engine"]
+__all__ = ["Engine", "measure_by_listing"]
 
 
 class Engine(Protocol):
@@ -65,3 +67,13 @@ class Engine(Protocol):
 
     async def revoke_leases(self, leases: Iterable[int]) -> None:
         """End leases. Those that have already ended are ignored."""
+
+
+async def measure_by_listing(engine: Engine, prefix: str) -> tuple[int, int]:
+    """Implement `Engine.measure` for a store that cannot add up sizes itself."""
+    count, size, after, more = 0, 0, "", True
+    while more:
+        items, more, _ = await engine.page(prefix, after, MAX_PAGE_ITEMS)
+        for item in items:
+            count, size, after = count + 1, size + key_size(item.key) + len(item.value), item.key
+    return count, size

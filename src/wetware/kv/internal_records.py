@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from wetware.kv.client import Store
-from wetware.kv.core.transaction import Event, Space, Transaction
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, Event, Space, Transaction
 from wetware.kv.server import RESERVED_PREFIX
 
 if TYPE_CHECKING:
@@ -81,9 +81,36 @@ class InternalRecords(Store):
         outcome = await self._engine().commit(transaction)
         return outcome._replace(found=tuple(_without_prefix(outcome.found))) if outcome.found else outcome
 
-    async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """See `Store.changes`."""
-        events, revision = await self._engine().events(RESERVED_PREFIX + prefix, since)
+    async def page(
+        self,
+        prefix: str,
+        after: str = "",
+        limit: int = MAX_PAGE_ITEMS,
+        since: int = 0,
+        *,
+        values: bool = True,
+    ) -> tuple[list[Item], bool, int]:
+        """See `Engine.page`."""
+        found, more, revision = await self._engine().page(
+            RESERVED_PREFIX + prefix, after and RESERVED_PREFIX + after, limit, since, values=values
+        )
+        return _without_prefix(found), more, revision
+
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """See `Engine.measure`."""
+        count, size = await self._engine().measure(RESERVED_PREFIX + prefix)
+        return count, size - count * _PREFIX_LENGTH
+
+    async def changes(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
+        """See `Engine.events`."""
+        watched = (
+            RESERVED_PREFIX + prefix
+            if isinstance(prefix, str)
+            else tuple(RESERVED_PREFIX + each for each in prefix)
+        )
+        events, revision = await self._engine().events(watched, since, values=values)
         return [Event(key[_PREFIX_LENGTH:], value, version) for key, value, version in events], revision
 
 

@@ -8,8 +8,11 @@ Invariants:
 
 from __future__ import annotations
 
+from operator import methodcaller
+from os.path import commonprefix
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, ClosedError, OutcomeUnknownError
 from wetware.kv.client import event_from_message, item_from_message
 from wetware.kv.core.entries import (
@@ -20,6 +23,7 @@ from wetware.kv.core.entries import (
     outcome_of,
 )
 from wetware.kv.core.transaction import CompactedError
+from wetware.kv.engine import measure_by_listing
 from wetware.raft.node import RaftClient, SessionExpiredError
 
 if TYPE_CHECKING:
@@ -78,19 +82,42 @@ class RemoteEngine:
         response = await self._read(lambda store: store.get(keys=keys))
         return list(map(item_from_message, response.items)), response.revision
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
         response = await self._read(
-            lambda store: store.list(prefix=prefix, after=after, limit=limit, since=since)
+            lambda store: store.list(
+                prefix=prefix, after=after, limit=limit, since=since, keys_only=not values
+            )
         )
         return list(map(item_from_message, response.items)), response.more, response.revision
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """See `Engine.measure`."""
+        try:
+            response = await self._read(lambda store: store.measure(prefix=prefix))
+        except UnimplementedError:  # a node of 0.5.0
+            return await measure_by_listing(self, prefix)
+        return response.keys, response.size
+
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
         """See `Engine.events`."""
-        response = await self._read(lambda store: store.watch(prefix=prefix, since=since))
-        if response.compacted:
-            raise CompactedError(f"some changes after version {since} were compacted")
-        return list(map(event_from_message, response.events)), response.revision
+        shared = prefix if isinstance(prefix, str) else commonprefix(prefix)  # noqa: RUF071 - keys, not paths
+        only = [] if isinstance(prefix, str) else [each.removeprefix(shared) for each in prefix]
+        while True:
+            request = methodcaller("watch", prefix=shared, since=since, keys_only=not values, only=only)
+            response = await self._read(request)
+            if response.compacted:
+                raise CompactedError(f"some changes after version {since} were compacted")
+            since = response.revision
+            # A node of 0.5.0 ignores `only`.
+            if events := [
+                event_from_message(each) for each in response.events if each.key.startswith(prefix)
+            ]:
+                return events, since
 
     async def voters(self) -> tuple[int, ...]:
         """Return the member ids of the voters, as known to the replica that served the last read."""

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from wetware.kv.watches import Watches
 
     Events = tuple[list[Event], int]
-    ResumeWatch = Callable[[str, int], Coroutine[Any, Any, Events]]
+    ResumeWatch = Callable[[str | tuple[str, ...], int], Coroutine[Any, Any, Events]]
 
 __all__ = ["WatchCall"]
 
@@ -43,7 +43,7 @@ class WatchCall(DeferredAnswer):
         self,
         context: Any,
         watches: Watches,
-        prefix: str,
+        prefix: str | tuple[str, ...],
         since: int,
         render: Callable[[Events | None], dict[str, Any]],
         resume: ResumeWatch,

@@ -25,9 +25,9 @@ __all__ = ["AwaitedWatch", "Watch", "Watches"]
 
 
 class Watch(Protocol):
-    """A request for the events after the revision `since` whose keys start with `prefix`."""
+    """A request for the events after the revision `since` whose keys start with a `prefix`."""
 
-    prefix: str
+    prefix: str | tuple[str, ...]
     since: int
 
     def on_events(self, events: list[Event], revision: int) -> None:
@@ -45,7 +45,7 @@ class AwaitedWatch:
 
     __slots__ = ("future", "prefix", "since")
 
-    def __init__(self, prefix: str, since: int) -> None:
+    def __init__(self, prefix: str | tuple[str, ...], since: int) -> None:
         self.prefix = prefix
         self.since = since
         self.future: asyncio.Future[tuple[list[Event], int]] = asyncio.get_running_loop().create_future()

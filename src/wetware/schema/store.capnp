@@ -10,20 +10,22 @@ interface Store {
   get @0 (keys :List(Text)) -> (items :List(Item), revision :UInt64);
   # Return the items for the keys that exist. The read is linearizable.
 
-  list @1 (prefix :Text, after :Text, limit :UInt32, since :UInt64)
+  list @1 (prefix :Text, after :Text, limit :UInt32, since :UInt64, keysOnly :Bool)
       -> (items :List(Item), more :Bool, revision :UInt64);
   # List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
   # `more` is true if another page follows. Use `watch` to get the changes made since the first page.
-  # Items with a version up to `since` are omitted.
+  # Items with a version up to `since` are omitted. With `keysOnly`, values may be empty.
 
   commit @2 (transaction :Transaction) -> (done :Bool, revision :UInt64, found :List(Item));
   # Apply a transaction atomically. If an expected version does not match, nothing is written, and `found`
   # contains the expected keys that exist. `revision` is the version of the written items.
 
-  watch @3 (prefix :Text, since :UInt64) -> (events :List(Event), revision :UInt64, compacted :Bool);
+  watch @3 (prefix :Text, since :UInt64, keysOnly :Bool, only :List(Text))
+      -> (events :List(Event), revision :UInt64, compacted :Bool);
   # Wait for changes after revision `since` to keys that start with `prefix`, and return them oldest first.
   # Pass the returned `revision` to the next call. If `compacted` is true, some changes are no longer
-  # available: list the items again.
+  # available: list the items again. With `keysOnly`, values may be empty. A node can name in `only` the
+  # continuations of `prefix` that it needs.
 
   lease @4 (seconds :Float64) -> (lease :Lease, number :UInt64);
   # Create a lease. When it ends, the keys that were last written with it are deleted. It ends when it is
@@ -49,6 +51,9 @@ interface Store {
   # Like `narrow`, if this is a session's store, and `origin` is the `Session.storeOrigin` of one in the same
   # cluster, with the same account, keys and rights. Otherwise `store` is null. `origin` may list further
   # nodes. The store ends if one of its nodes revokes the account.
+
+  measure @10 (prefix :Text) -> (keys :UInt64, size :UInt64);
+  # Count the keys that start with `prefix`, and add up their bytes with their values. Only for nodes.
 }
 
 interface Lease {

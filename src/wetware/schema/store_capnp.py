@@ -47,6 +47,7 @@ class Store_ListParams(_rt.StructReader, size=(2, 2), id=0xdb6287fd48392d83):
     after: _rt.Text = _rt.at(1)
     limit: _rt.UInt32 = _rt.at(0)
     since: _rt.UInt64 = _rt.at(1)
+    keys_only: _rt.Bool = _rt.at(32)
     @staticmethod
     def new(**fields: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListParams_Builder:
         return _rt.new_message(Store_ListParams_Builder, fields)
@@ -92,15 +93,19 @@ class Store_CommitResults_Builder(Store_CommitResults, _rt.StructBuilder):
     init_found: _rt.InitList[Item_Builder] = _rt.init("found")
 class Store_CommitResults_Promise(_rt.PendingCall[Store_CommitResults]): __slots__ = ()
 
-class Store_WatchParams(_rt.StructReader, size=(1, 1), id=0x8a390f591fd4e872):
+class Store_WatchParams(_rt.StructReader, size=(2, 2), id=0x8a390f591fd4e872):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Store_WatchParams_Builder"
     prefix: _rt.Text = _rt.at(0)
     since: _rt.UInt64 = _rt.at(0)
+    keys_only: _rt.Bool = _rt.at(64)
+    only: _rt.TextList = _rt.at(1)
     @staticmethod
     def new(**fields: _rt.Unpack[Store_WatchParams_Fields]) -> Store_WatchParams_Builder:
         return _rt.new_message(Store_WatchParams_Builder, fields)
-class Store_WatchParams_Builder(Store_WatchParams, _rt.StructBuilder): __slots__ = ()
+class Store_WatchParams_Builder(Store_WatchParams, _rt.StructBuilder):
+    __slots__ = ()
+    init_only: _rt.InitList[str] = _rt.init("only")
 
 class Store_WatchResults(_rt.StructReader, size=(2, 1), id=0xad9c02f68bf01c19):
     __slots__ = ()
@@ -220,6 +225,26 @@ class Store_RemakeResults_Pipeline(_rt.Pipeline):
     store: _rt.Pipelined[Store] = _rt.pipelined(0)
 class Store_RemakeResults_Promise(Store_RemakeResults_Pipeline, _rt.PendingCall[Store_RemakeResults]): __slots__ = ()
 
+class Store_MeasureParams(_rt.StructReader, size=(0, 1), id=0x9b28320afb8c4131):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_MeasureParams_Builder"
+    prefix: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_MeasureParams_Fields]) -> Store_MeasureParams_Builder:
+        return _rt.new_message(Store_MeasureParams_Builder, fields)
+class Store_MeasureParams_Builder(Store_MeasureParams, _rt.StructBuilder): __slots__ = ()
+
+class Store_MeasureResults(_rt.StructReader, size=(2, 0), id=0xd381f08e98f86c5e):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_MeasureResults_Builder"
+    keys: _rt.UInt64 = _rt.at(0)
+    size: _rt.UInt64 = _rt.at(1)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_MeasureResults_Fields]) -> Store_MeasureResults_Builder:
+        return _rt.new_message(Store_MeasureResults_Builder, fields)
+class Store_MeasureResults_Builder(Store_MeasureResults, _rt.StructBuilder): __slots__ = ()
+class Store_MeasureResults_Promise(_rt.PendingCall[Store_MeasureResults]): __slots__ = ()
+
 class Store(_rt.Client, id=0xda182c6dd6978577):
     __slots__ = ()
     GetParams: _rt.TypeAlias = "Store_GetParams"
@@ -242,6 +267,8 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     RemoveMemberResults: _rt.TypeAlias = "_rt.Empty"
     RemakeParams: _rt.TypeAlias = "Store_RemakeParams"
     RemakeResults: _rt.TypeAlias = "Store_RemakeResults"
+    MeasureParams: _rt.TypeAlias = "Store_MeasureParams"
+    MeasureResults: _rt.TypeAlias = "Store_MeasureResults"
     Server: _rt.TypeAlias = "Store_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Store_GetParams_Fields]) -> Store_GetResults_Promise:
@@ -251,7 +278,7 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     def list(self, **params: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListResults_Promise:
         """List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
         `more` is true if another page follows. Use `watch` to get the changes made since the first page.
-        Items with a version up to `since` are omitted.
+        Items with a version up to `since` are omitted. With `keysOnly`, values may be empty.
         """
         ...
     @_rt.method(2)
@@ -264,7 +291,8 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     def watch(self, **params: _rt.Unpack[Store_WatchParams_Fields]) -> Store_WatchResults_Promise:
         """Wait for changes after revision `since` to keys that start with `prefix`, and return them oldest first.
         Pass the returned `revision` to the next call. If `compacted` is true, some changes are no longer
-        available: list the items again.
+        available: list the items again. With `keysOnly`, values may be empty. A node can name in `only` the
+        continuations of `prefix` that it needs.
         """
         ...
     @_rt.method(4)
@@ -303,6 +331,10 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
         nodes. The store ends if one of its nodes revokes the account.
         """
         ...
+    @_rt.method(10)
+    def measure(self, **params: _rt.Unpack[Store_MeasureParams_Fields]) -> Store_MeasureResults_Promise:
+        """Count the keys that start with `prefix`, and add up their bytes with their values. Only for nodes."""
+        ...
 class Store_Server(_rt.Server, client=Store):
     __slots__ = ()
     @_rt.abstractmethod
@@ -311,7 +343,7 @@ class Store_Server(_rt.Server, client=Store):
     ) -> _rt.Returns[Store_GetResults, Store_GetResults_Fields]: ...
     @_rt.abstractmethod
     async def list(
-        self, *, prefix: str, after: str, limit: int, since: int, context: _rt.CallContext,
+        self, *, prefix: str, after: str, limit: int, since: int, keys_only: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Store_ListResults, Store_ListResults_Fields]: ...
     @_rt.abstractmethod
     async def commit(
@@ -319,7 +351,8 @@ class Store_Server(_rt.Server, client=Store):
     ) -> _rt.Returns[Store_CommitResults, Store_CommitResults_Fields]: ...
     @_rt.abstractmethod
     async def watch(
-        self, *, prefix: str, since: int, context: _rt.CallContext,
+        self, *, prefix: str, since: int, keys_only: bool, only: _rt.ListReader[str],
+        context: _rt.CallContext,
     ) -> _rt.Returns[Store_WatchResults, Store_WatchResults_Fields]: ...
     @_rt.abstractmethod
     async def lease(
@@ -345,6 +378,10 @@ class Store_Server(_rt.Server, client=Store):
     async def remake(
         self, *, origin: str, prefix: str, read_only: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Store_RemakeResults, Store_RemakeResults_Fields]: ...
+    @_rt.abstractmethod
+    async def measure(
+        self, *, prefix: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Store_MeasureResults, Store_MeasureResults_Fields]: ...
 
 class Lease_CheckParams(_rt.StructReader, size=(1, 1), id=0xa5835e8b3076c6c1):
     __slots__ = ()
@@ -905,7 +942,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "items": "_rt.Iterable[Item | Item_Fields]", "revision": "int",
     }, total=False)
     Store_ListParams_Fields = _rt.TypedDict("Store_ListParams_Fields", {
-        "prefix": "str | None", "after": "str | None", "limit": "int", "since": "int",
+        "prefix": "str | None", "after": "str | None", "limit": "int", "since": "int", "keys_only": "bool",
     }, total=False)
     Store_ListResults_Fields = _rt.TypedDict("Store_ListResults_Fields", {
         "items": "_rt.Iterable[Item | Item_Fields]", "more": "bool", "revision": "int",
@@ -917,7 +954,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "done": "bool", "revision": "int", "found": "_rt.Iterable[Item | Item_Fields]",
     }, total=False)
     Store_WatchParams_Fields = _rt.TypedDict("Store_WatchParams_Fields", {
-        "prefix": "str | None", "since": "int",
+        "prefix": "str | None", "since": "int", "keys_only": "bool", "only": "_rt.Iterable[str] | None",
     }, total=False)
     Store_WatchResults_Fields = _rt.TypedDict("Store_WatchResults_Fields", {
         "events": "_rt.Iterable[Event | Event_Fields]", "revision": "int", "compacted": "bool",
@@ -944,6 +981,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Store_RemakeResults_Fields = _rt.TypedDict("Store_RemakeResults_Fields", {
         "store": "Store | Store_Server | None",
+    }, total=False)
+    Store_MeasureParams_Fields = _rt.TypedDict("Store_MeasureParams_Fields", {
+        "prefix": "str | None",
+    }, total=False)
+    Store_MeasureResults_Fields = _rt.TypedDict("Store_MeasureResults_Fields", {
+        "keys": "int", "size": "int",
     }, total=False)
     Lease_CheckParams_Fields = _rt.TypedDict("Lease_CheckParams_Fields", {
         "key": "str | None", "exact": "bool",

@@ -149,6 +149,8 @@ class BackupServer(Backups_Server):
         unsaved = await self.save_sandboxes(SAVE_SECONDS) if save and self.save_sandboxes else 0
         store = (await self._blobs.ensure_open()).store
         retention = await asyncio.to_thread(_Retention, store, asyncio.get_running_loop())
+        if isinstance(engine := await self._store.engine(), EtcdEngine):
+            retention.on_end.append(engine.compactor.hold())
         if self._store.blobs.bucket is not None:
             lease = await retain_objects(self._store)
             retention.on_end.append(partial(self._store.service.revoke_lease_in_background, lease))

@@ -243,7 +243,9 @@ class Keyspace:
         row = self._rows.get(key)
         return None if row is None else _item_from_row(key, row)
 
-    def page(self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS) -> tuple[list[Item], bool]:
+    def page(
+        self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS, *, values: bool = True
+    ) -> tuple[list[Item], bool]:
         """Return a page of the items with `prefix` after the key `after`, and whether more follow."""
         found: list[Item] = []
         size = 0
@@ -251,7 +253,7 @@ class Keyspace:
         for key in self._keys.irange(start, None, inclusive=(inclusive, True)):
             if not key.startswith(prefix):
                 break
-            row = self._rows[key]
+            row = self._rows[key] if values else self._rows[key][:_ROW_HEADER_BYTES]
             size += len(row) - _ROW_HEADER_BYTES
             if found and (len(found) >= limit or size > MAX_TRANSACTION_BYTES):
                 return found, True
@@ -263,6 +265,10 @@ class Keyspace:
         following = self._keys.irange(max(prefix, after), None, inclusive=(after < prefix, True))
         return [key for key in islice(following, limit) if key.startswith(prefix)]
 
+    def size_of(self, key: str) -> int:
+        """Return the bytes of an existing key and its value."""
+        return key_size(key) + len(self._rows[key]) - _ROW_HEADER_BYTES
+
     def changed_keys(self, prefix: str, since: int) -> set[str] | None:
         """Return the keys with `prefix` that changed after `since`; None if those events were compacted."""
         start = self._count_events_through(since)
@@ -271,7 +277,7 @@ class Keyspace:
         recent = self._events[start:]
         return {key for key, _, _ in recent if key.startswith(prefix)}
 
-    def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    def events(self, prefix: str | tuple[str, ...], since: int) -> tuple[list[Event], int]:
         """Return the events after revision `since` for keys with `prefix`, oldest first.
 
         The second result is the revision up to which the events are complete.

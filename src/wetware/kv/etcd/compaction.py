@@ -1,10 +1,15 @@
 """Compaction of etcd's history.
 
-etcd retains every revision until a client or its own `--auto-compaction-retention` compacts it, and rejects
-writes once it reaches its quota. A compaction affects all keys, including those of other applications. So a
-node compacts only if its address says `compact=DURATION`; otherwise it warns if nothing compacts.
+etcd retains every revision until it is compacted, and rejects all writes once it reaches its quota. So nodes
+compact by size, and with `compact=DURATION` also by age. That affects other applications' keys too.
 
-Nodes need no coordination: each compacts only up to a revision that it saw at least DURATION ago.
+1. Above half of the quota, only the last few seconds of history stay, so that watches rarely fall behind.
+2. Before new data is refused, all history goes.
+3. A backup reads one revision, so only rule 2 applies while a backup runs.
+
+Nodes need no coordination: each compacts only up to a revision that it has seen long enough ago.
+
+Tests: `tests/kv/test_etcd_compaction.py`.
 """
 
 from __future__ import annotations
@@ -13,6 +18,7 @@ import asyncio
 import contextlib
 import logging
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
@@ -23,64 +29,101 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.kv.etcd.keyspace import EtcdKeyspace
+    from wetware.kv.etcd.quota import EtcdQuota
 
 __all__ = ["Compactor"]
 
-WARN_AT_REVISIONS: Final = 100_000
-CHECK_INTERVAL_SECONDS: Final = 600.0
+CHECK_INTERVAL_SECONDS: Final = 5.0
+"""It is also how much history stays above half of the quota."""
 SAMPLES_PER_RETENTION: Final = 10
 
 log: Final = logging.getLogger("wetware.store")
 
 
 class Compactor:
-    """Compacts etcd's history, or warns if compaction is not configured anywhere.
+    """Compacts etcd's history.
 
     Args:
         keyspace: the store's keys in etcd.
-        retention: the seconds of history to retain; None to leave compaction to etcd.
+        retention: the seconds of history to retain at most; None for as much as fits.
+        space: etcd's size and quota.
     """
 
-    def __init__(self, keyspace: EtcdKeyspace, retention: float | None) -> None:
+    def __init__(self, keyspace: EtcdKeyspace, retention: float | None, space: EtcdQuota) -> None:
         self._keyspace = keyspace
         self._retention = retention
-        self._samples: deque[tuple[float, int]] = deque()
+        self._space = space
+        self._samples: deque[tuple[float, int]] = deque()  # times and revisions
+        self._previous = 0  # the revision at the last check
+        self._compacted = 0
+        self._backups: set[object] = set()
+        self._making_room = asyncio.Lock()
         self._failure = ""
 
-    async def run(self) -> None:
-        """Periodically compact etcd's history or check for problems, until cancelled.
+    def hold(self) -> Callable[[], None]:
+        """Keep the history for a backup, until the result is called."""
+        self._backups.add(backup := object())
+        return partial(self._backups.discard, backup)
 
-        Each problem is logged once.
-        """
-        interval, reported = CHECK_INTERVAL_SECONDS, False
-        if self._retention is not None:
-            interval = min(interval, self._retention / SAMPLES_PER_RETENTION)
+    async def run(self) -> None:
+        """Compact regularly, until cancelled. Each problem is logged once."""
+        reported = ""
         while True:
-            await asyncio.sleep(interval)
+            await asyncio.sleep(CHECK_INTERVAL_SECONDS)
             with contextlib.suppress(WetwareError):  # calls report an outage or a rejected login
                 await self.compact(asyncio.get_running_loop().time)
                 problem = await self.history_growth_warning()
-                if problem and not reported:
+                if problem and problem != reported:
                     log.warning("%s", problem)
-                reported = bool(problem)
-
-    async def _read_current_revision(self) -> int:
-        return int((await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY)])).header.revision)
+                reported = problem
 
     async def compact(self, clock: Callable[[], float]) -> None:
-        """Record the current revision, and compact the history that is older than the retention period."""
+        """Record the current revision, and compact the history that is too old or too large."""
+        current = await self._read_current_revision()
+        previous, self._previous = self._previous, current
+        # The time is read afterwards: a slow response must not make the revision look older than it is.
+        expired = self._expired_revision(current, clock())
+        await self._space.measure_now()
+        if self._space.size > self._space.limit or (self._space.is_half_full and not self._backups):
+            await self._compact_to(previous)
+        elif not self._backups:
+            await self._compact_to(expired)
+
+    async def make_room(self) -> None:
+        """Discard all history, and measure the size again."""
+        async with self._making_room:
+            if (current := await self._read_current_revision()) > self._compacted:
+                await self._compact_to(current)
+            await self._space.measure_now()
+
+    async def history_growth_warning(self) -> str:
+        """Return a warning if this node cannot limit etcd's history; otherwise an empty string."""
+        await self._space.refresh()
+        return self._failure or self._space.failure
+
+    def _expired_revision(self, current: int, now: float) -> int:
+        """Return the latest revision that has left the retention period since the last call, or 0."""
         if self._retention is None:
-            return
-        current, revision = await self._read_current_revision(), 0
-        now = clock()  # after the read: a slow response must not make the revision look older than it is
-        if self._samples and current < self._samples[-1][1]:  # etcd was restored from its own snapshot
-            self._samples.clear()
-        self._samples.append((now, current))
-        while now - self._samples[0][0] >= self._retention:
+            return 0
+        if not self._samples or now - self._samples[-1][0] >= self._retention / SAMPLES_PER_RETENTION:
+            self._samples.append((now, current))
+        revision = 0
+        while self._samples and now - self._samples[0][0] >= self._retention:
             revision = self._samples.popleft()[1]
-        if not revision:
+        return revision
+
+    async def _read_current_revision(self) -> int:
+        known = max(self._previous, self._compacted)
+        response = await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY)])
+        if response.header.revision < known:  # etcd was restored from its own snapshot
+            self._samples.clear()
+            self._previous = self._compacted = 0
+        return int(response.header.revision)
+
+    async def _compact_to(self, revision: int) -> None:
+        if revision <= self._compacted:
             return
-        request = self._keyspace.rpc.CompactionRequest(revision=revision)
+        request = self._keyspace.rpc.CompactionRequest(revision=revision, physical=True)
         try:
             with contextlib.suppress(CompactedError):  # another node was first
                 await self._keyspace.connection.call(
@@ -90,24 +133,8 @@ class Compactor:
             raise
         except WetwareError as error:
             self._failure = (
-                f"cannot compact etcd ({error}): remove compact= from --store, and start etcd with "
-                "--auto-compaction-retention=1h"
+                f"cannot compact etcd ({error}), so its history can fill it: allow this user to run "
+                "`etcdctl compact`"
             )
         else:
-            self._failure = ""
-
-    async def history_growth_warning(self) -> str:
-        """Return a warning if etcd's history grows without limit; otherwise an empty string."""
-        if self._retention is not None:
-            return self._failure
-        try:
-            response = await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY, revision=1)])
-        except CompactedError:
-            return ""
-        if response.header.revision < WARN_AT_REVISIONS:
-            return ""
-        return (
-            f"etcd has never compacted its {response.header.revision} revisions, and will reject writes at "
-            "its quota: start it with --auto-compaction-retention=1h or, if only wetware uses it, add "
-            "compact=1h to the query of --store"
-        )
+            self._compacted, self._failure = revision, ""

@@ -19,7 +19,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
 from wetware.kv.core.lease_times import etcd_renewal_interval, etcd_time_to_live
-from wetware.kv.core.transaction import MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Committed
+from wetware.kv.core.transaction import (
+    MAX_PAGE_ITEMS,
+    MAX_TRANSACTION_BYTES,
+    MAX_TRANSACTION_KEYS,
+    Committed,
+    CompactedError,
+)
+from wetware.kv.engine import measure_by_listing
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
@@ -38,6 +45,9 @@ if TYPE_CHECKING:
 __all__ = ["EtcdEngine"]
 
 RENEW_RETRY_SECONDS: Final = 0.25
+ASSUMED_QUOTA_BYTES: Final = 2 << 30
+"""etcd's default. It decides when nodes compact, if the address states no quota."""
+_SAMPLE_ITEMS: Final = 16
 _NO_REVISION: Final = -1
 """A revision that never matches in a comparison, even for a missing key."""
 _MAX_REVISION: Final = (1 << 63) - 1
@@ -62,8 +72,9 @@ class EtcdEngine:
         self.keys = EtcdKeyspace(address, ns)
         self._watches = Watches(self.keys)
         self._renewal_tasks: dict[int, asyncio.Task[None]] = {}
-        self.quota = EtcdQuota(self.keys, address.quota) if address.quota else None
-        self.compactor = Compactor(self.keys, address.retention)
+        space = EtcdQuota(self.keys, address.quota or ASSUMED_QUOTA_BYTES)
+        self.quota = space if address.quota else None
+        self.compactor = Compactor(self.keys, address.retention, space)
         self._compaction_task = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:
@@ -87,22 +98,56 @@ class EtcdEngine:
             found += _key_values((await self.keys.run(reads))[0].responses)
         return await self.keys.items(found, numbering), revision + numbering.offset
 
-    async def page(self, prefix: str, after: str, limit: int, since: int = 0) -> tuple[list[Item], bool, int]:
+    async def page(
+        self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
+    ) -> tuple[list[Item], bool, int]:
         """See `Engine.page`."""
         oldest = 0
         if since and not after:  # to filter, etcd reads the whole range: for every page, that is quadratic
             numbering = await self.keys.current_numbering()
             if since > numbering.version_at_restore:
                 oldest = min(since - numbering.offset + 1, _MAX_REVISION)
-        return await self._read_page(prefix, after, limit, oldest=oldest)
+        if values and not oldest:
+            return await self._read_values(prefix, after, limit)
+        return await self._read_page(prefix, after, limit, oldest=oldest, values=values)
+
+    async def measure(self, prefix: str) -> tuple[int, int]:
+        """See `Engine.measure`."""
+        return await measure_by_listing(self, prefix)
+
+    async def _read_values(
+        self, prefix: str, after: str, limit: int, at: int = 0
+    ) -> tuple[list[Item], bool, int]:
+        """Read a page in two requests: etcd limits only the count, and the first items show their size."""
+        first, more, version = await self._read_page(prefix, after, min(limit, _SAMPLE_ITEMS), at)
+        size = sum(len(item.value) for item in first)
+        count = min(limit, len(first) * MAX_TRANSACTION_BYTES // (size + 1)) - len(first)
+        if not more or count <= 0:
+            return first, more, version
+        try:
+            rest, more, _ = await self._read_page(
+                prefix, first[-1].key, count, at or version - self.keys.numbering.offset
+            )
+        except CompactedError:
+            if at:
+                raise
+            return await self._read_page(prefix, after, len(first) + count)
+        return first + rest, more, version
 
     async def _read_page(
-        self, prefix: str, after: str, limit: int, at: int = 0, oldest: int = 0
+        self, prefix: str, after: str, limit: int, at: int = 0, oldest: int = 0, *, values: bool = True
     ) -> tuple[list[Item], bool, int]:
         start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.prefix_range_end(prefix)
         while True:
             try:
-                read = self.keys.read(start, range_end=end, limit=limit, revision=at, min_mod_revision=oldest)
+                read = self.keys.read(
+                    start,
+                    range_end=end,
+                    limit=limit,
+                    revision=at,
+                    min_mod_revision=oldest,
+                    keys_only=not values,
+                )
                 response, numbering = await self.keys.run([read])
             except LimitError:  # the response is too large
                 if limit == 1:
@@ -125,22 +170,30 @@ class EtcdEngine:
         async def pages() -> AsyncIterator[Sequence[Item]]:
             after, more = "", True
             while more:
-                items, more, _ = await self._read_page("", after, MAX_PAGE_ITEMS, revision)
+                items, more, _ = await self._read_values("", after, MAX_PAGE_ITEMS, revision)
                 after = items[-1].key if items else after
                 yield items
 
         return revision + numbering.offset, response.responses[0].response_range.count, pages()
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def events(
+        self, prefix: str | tuple[str, ...], since: int, *, values: bool = True
+    ) -> tuple[list[Event], int]:
         """See `Engine.events`."""
-        return await self._watches.events(prefix, min(since, _MAX_REVISION - 1))
+        del values  # etcd always sends them
+        prefixes = (prefix,) if isinstance(prefix, str) else prefix
+        return await self._watches.events(prefixes, min(since, _MAX_REVISION - 1))
 
     # --- writes
     async def commit(self, transaction: Transaction) -> Committed:
         """See `Engine.commit`."""
         expected, puts, deletes, lease, _ = transaction
         if self.quota is not None:
-            await self.quota.admit(transaction)
+            try:
+                await self.quota.admit(transaction)
+            except LimitError:
+                await self.compactor.make_room()
+                await self.quota.admit(transaction)
         keys = self.keys
         writes = [*(keys.put(key, value, lease) for key, value in puts.items()), *map(keys.delete, deletes)]
         if not writes:  # with the marker, 128 comparisons would exceed etcd's limit

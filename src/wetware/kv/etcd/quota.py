@@ -36,13 +36,14 @@ class EtcdQuota:
     Attributes:
         size: the estimated bytes in use, including etcd's history and the keys of other applications.
         limit: the size at which new data is rejected.
+        failure: why the size is unknown; empty if it is known.
     """
 
     def __init__(self, keyspace: EtcdKeyspace, quota: int) -> None:
         self._keyspace = keyspace
         self._quota = quota
         self._measured_at = -math.inf
-        self._failure = ""
+        self.failure = ""
         self.size = 0
         self.limit = int(quota * _QUOTA_FRACTIONS[Space.NEW_DATA])
 
@@ -53,10 +54,10 @@ class EtcdQuota:
         growth = sum(len(key) + len(value) for key, value in transaction.puts.items())
         if fraction := _QUOTA_FRACTIONS.get(transaction.space):
             await self._measure()
-            if self.size + growth > (allowed := int(self._quota * fraction)) and not self._failure:
+            if self.size + growth > (allowed := int(self._quota * fraction)) and not self.failure:
                 raise LimitError(
                     f"the store is full (limit: {allowed} bytes of etcd's quota of {self._quota}): delete "
-                    "keys or results, then run `etcdctl compact`",
+                    "keys or results",
                     limit="store",
                     used=self.size,
                     allowed=allowed,
@@ -64,9 +65,19 @@ class EtcdQuota:
         self.size += growth
 
     async def problems(self) -> list[str]:
-        """Return a warning if etcd is nearly full, or does not report its size."""
+        """Return a warning if etcd is nearly full."""
         await self.refresh()
-        return [self._failure] if self._failure else size_warnings(self.size, self.limit)
+        return [] if self.failure else size_warnings(self.size, self.limit)
+
+    @property
+    def is_half_full(self) -> bool:
+        """Whether more than half of the quota is in use."""
+        return 2 * self.size > self._quota
+
+    async def measure_now(self) -> None:
+        """Update `size`, even if it was measured a moment ago."""
+        self._measured_at = -math.inf
+        await self._measure()
 
     async def refresh(self) -> None:
         """Update `size` if etcd responds promptly. Reports must not wait for an etcd that is down."""
@@ -80,13 +91,13 @@ class EtcdQuota:
             return
         self._measured_at = now
         try:
-            self.size, self._failure = await self._keyspace.connection.call(self._read_size), ""
+            self.size, self.failure = await self._keyspace.connection.call(self._read_size), ""
         except BrokenError:
             raise
         except WetwareError as error:
-            self._failure = (
-                f"cannot read etcd's size ({error}), so the store keeps no reserve: allow this user to "
-                "run `etcdctl endpoint status`, or remove quota= from --store"
+            self.failure = (
+                f"cannot read etcd's size ({error}), so the store keeps no reserve, and its history "
+                "can fill etcd: allow this user to run `etcdctl endpoint status`"
             )
 
     async def _read_size(self, member: Member) -> int:

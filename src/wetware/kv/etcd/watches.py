@@ -48,7 +48,7 @@ class Watches:
     def __init__(self, keyspace: EtcdKeyspace) -> None:
         self._keyspace = keyspace
         self._grpc: Any = import_etcd_libraries()[0]
-        self._idle: dict[_WatchStream, tuple[tuple[str, int], asyncio.TimerHandle]] = {}
+        self._idle: dict[_WatchStream, tuple[tuple[tuple[str, ...], int], asyncio.TimerHandle]] = {}
 
     def close(self) -> None:
         """Cancel the idle streams."""
@@ -59,7 +59,7 @@ class Watches:
         self._idle.pop(stream)[1].cancel()
         stream.call.cancel()
 
-    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+    async def events(self, prefix: tuple[str, ...], since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""
         stream = next((stream for stream, (at, _) in self._idle.items() if at == (prefix, since)), None)
         if stream is not None:
@@ -71,6 +71,7 @@ class Watches:
                 stream = stream or await self._open(prefix, since)
                 try:
                     found, complete = await self._receive(stream)
+                    found = [each for each in found if each.key.startswith(prefix)]
                     since = max(since, complete)
                 except CompactedError:
                     raise
@@ -92,7 +93,7 @@ class Watches:
         self._idle[stream] = (prefix, since), timer
         return found, since
 
-    async def _open(self, prefix: str, since: int) -> _WatchStream:
+    async def _open(self, prefix: tuple[str, ...], since: int) -> _WatchStream:
         keyspace, rpc = self._keyspace, self._keyspace.rpc
         highest = keyspace.highest_revision
         response, numbering = await keyspace.run([])
@@ -104,8 +105,9 @@ class Watches:
             # older etcd releases leave out that revision's deletions.
             await keyspace.run([keyspace.read(NUMBERING_KEY, revision=revision)])
         create = rpc.WatchCreateRequest(
-            key=keyspace.key(prefix),
-            range_end=keyspace.prefix_range_end(prefix),
+            # One range for all prefixes: etcd does not order the events of separate watches.
+            key=min(map(keyspace.key, prefix)),
+            range_end=max(map(keyspace.prefix_range_end, prefix)),
             start_revision=revision + 1,
             fragment=True,
             progress_notify=True,  # without it, a quiet watch could not resume after a compaction
