@@ -12,12 +12,14 @@ from guests_fixtures import c_program, go_module, go_program, py_component, pyth
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 from node_fleet import Fleet
+from postgres_server import postgres_address, postgres_server
 from timers import TEST_SECONDS, set_timers
 
 from wetware import Node
 from wetware.cli.main import GC_THRESHOLD
 
 __all__ = ["c_program", "go_module", "go_program", "py_component", "python_extension", "wat_program"]
+__all__ += ["postgres_address", "postgres_server"]
 
 pytest_plugins = [
     "suites",

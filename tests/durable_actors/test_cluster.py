@@ -10,6 +10,7 @@ from cluster_workload import Outage, ThreeNodes, Workload
 from etcd_server import HAS_ETCD, etcd_server
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from network_namespaces import Network, unavailable_reason
+from postgres_server import NEEDS_POSTGRES, postgres_servers
 from waiting import until
 
 from wetware import connect
@@ -41,6 +42,9 @@ async def cluster(fleet, engine="embedded", *, replicas=3, hosts=()):
         if engine == "etcd":
             port = await stack.enter_async_context(etcd_server(fleet.folder / "etcd"))
             words += ["--store", f"etcd://127.0.0.1:{port}"]
+        elif engine == "postgres":
+            server = stack.enter_context(postgres_servers())().create()
+            words += ["--store", server.address(server.new_database())]
         nodes = ThreeNodes(fleet, *words, hosts=hosts)
         await nodes.start(0, 1, 2)
         clients = [await stack.enter_async_context(nodes.client(number)) for number in range(3)]
@@ -66,6 +70,7 @@ def others(number):
         ("embedded", 1),
         pytest.param("embedded", 4, marks=pytest.mark.soak),
         pytest.param("etcd", 2, marks=[NIGHTLY, NEEDS_ETCD]),
+        pytest.param("postgres", 2, marks=[NIGHTLY, *NEEDS_POSTGRES]),
     ],
 )
 async def test_planned_changes_fail_no_call_and_repeat_no_turn(fleet, engine, rounds):
@@ -165,6 +170,7 @@ async def freeze(nodes, workload, number):
     ("engine", "faults"),
     [
         pytest.param("etcd", [kill], marks=NEEDS_ETCD, id="etcd-kill"),
+        pytest.param("postgres", [freeze, kill], marks=[NIGHTLY, *NEEDS_POSTGRES], id="postgres"),
         pytest.param("embedded", [kill, freeze] * 3, marks=NIGHTLY, id="embedded-long"),
         pytest.param("etcd", [freeze, kill] * 2, marks=[pytest.mark.soak, NEEDS_ETCD], id="etcd-long"),
     ],

@@ -4,6 +4,7 @@ import contextlib
 
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
+from postgres_server import NEEDS_POSTGRES, postgres_engine
 
 from wetware.kv import Store
 from wetware.kv.embedded import EmbeddedEngine
@@ -36,6 +37,12 @@ async def etcd(tmp_path, request):
         await engine.close()
 
 
+@pytest.fixture
+async def postgres(postgres_address):
+    async with postgres_engine(postgres_address) as engine:
+        yield engine
+
+
 @pytest.fixture(
     params=[
         "embedded",
@@ -43,6 +50,7 @@ async def etcd(tmp_path, request):
             "etcd",
             marks=pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd"),
         ),
+        pytest.param("postgres", marks=NEEDS_POSTGRES),
     ]
 )
 def engine(request):

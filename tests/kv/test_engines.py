@@ -1,4 +1,4 @@
-"""Behavior that both engines share."""
+"""Behavior that all engines share."""
 
 import asyncio
 
@@ -107,10 +107,12 @@ async def test_watch_starts_at_the_current_revision_by_default(store, monkeypatc
 
 
 async def test_watch_from_a_compacted_revision_raises(store, engine, monkeypatch):
-    if hasattr(engine, "keyspace"):
-        monkeypatch.setattr("wetware.kv.core.keyspace.MAX_EVENTS", 4)
+    monkeypatch.setattr("wetware.kv.core.keyspace.MAX_EVENTS", 4)
     versions = [await store.put("a", str(number)) for number in range(12)]
-    if not hasattr(engine, "keyspace"):
+    if hasattr(engine, "trim"):
+        monkeypatch.setattr("wetware.kv.postgres.engine.HISTORY_SECONDS", 0)
+        await engine.trim()
+    elif not hasattr(engine, "keyspace"):
         member = engine.keys.connection.current
         request = engine.keys.rpc.CompactionRequest(revision=versions[-1])
         await member.kv.Compact(request, metadata=member.metadata)

@@ -11,6 +11,7 @@ from unittest.mock import Mock
 import pytest
 from etcd_server import HAS_ETCD
 from guests_fixtures import PYTHON_GUESTS
+from postgres_server import NEEDS_POSTGRES
 from simulated_store import SimulatedStore
 from tenant_cluster import TENANT, tenant_cluster
 from virtual_time import in_virtual_time, skip_ahead
@@ -295,6 +296,7 @@ WRITES = {
     [
         *(("embedded", write) for write in WRITES),
         *(pytest.param("etcd", write, marks=NEEDS_ETCD) for write in ("put", "delete")),
+        *(pytest.param("postgres", write, marks=NEEDS_POSTGRES) for write in ("put", "with a quota")),
     ],
     indirect=["engine"],
 )

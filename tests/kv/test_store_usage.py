@@ -1,4 +1,4 @@
-"""Limits on the bytes that accounts store, on both engines."""
+"""Limits on the bytes that accounts store, on all engines."""
 
 import asyncio
 
@@ -93,7 +93,7 @@ async def test_refusals_share_one_scan_for_overwritten_keys(services, monkeypatc
     usage = services[0].usage("ada")
     with monkeypatch.context() as patch:
         patch.setattr(usage, "_next_scan_at", usage._next_scan_at + 1e6)
-        patch.setattr(usage, "_engine", None)  # a refusal makes no request
+        patch.setattr(usage, "_engine", None)  # a refusal makes no scan
         with pytest.raises(LimitError):
             await ada.put("b", b"x" * 9000)
     usage._next_scan_at -= STALE_SCAN_SECONDS

@@ -13,7 +13,7 @@ import guest_sources
 import stalls
 import timers
 
-SKIPPED_MODULES = ("agents", "bench", "gateway", "guest", "mcp", "testing", "etcd", "__main__")
+SKIPPED_MODULES = ("agents", "bench", "gateway", "guest", "mcp", "testing", "etcd", "postgres", "__main__")
 """Modules that few commands need, or that cannot be imported here."""
 
 

@@ -147,8 +147,9 @@ class _WarningHandler(logging.Handler):
 @click.option(
     "--store",
     default="",
-    metavar="etcd://HOST:2379",
-    help="Use this etcd as the key-value store; by default nodes with --data replicate it themselves.",
+    metavar="URL",
+    help="Keep the key-value store in postgres://USER@HOST/DATABASE or etcd://HOST:2379; by default nodes "
+    "with --data replicate it themselves.",
 )
 @click.option(
     "--vote/--no-vote",

@@ -6,7 +6,8 @@ limits. `granted_stores.py` gives a program the store of its own node, which
 `revocation_reports.py` ends if another node revokes the account.
 `cluster_store.py` routes each request to an engine (`engine.py`). In `embedded.py`, each
 change is a Raft entry that is applied to `core/keyspace.py`, and `watches.py` answers the watches. `etcd/`
-implements the same interface, and `remote.py` forwards for a node without a replica.
+and `postgres/` implement the same interface and that of `external.py`; `external_address.py` chooses one.
+`remote.py` forwards for a node without a replica.
 
 Each node describes its replica in its heartbeat. `core/group.py` chooses the voters from these descriptions,
 among nodes that can dial each other (`voter_paths.py`), and `leader.py` makes the changes. `operations.py`

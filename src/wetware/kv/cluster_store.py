@@ -1,4 +1,4 @@
-"""This node's access to the cluster's store: it routes each request to a replica, or to etcd.
+"""This node's access to the cluster's store: it routes each request to a replica, or to an external engine.
 
 Invariants:
 
@@ -28,10 +28,9 @@ from wetware.errors import (
     WetwareError,
 )
 from wetware.kv.backup.server import BackupServer
-from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, choose_route
+from wetware.kv.core.group import ReplicaState, choose_route
 from wetware.kv.core.transaction import NO_QUORUM, CompactedError
-from wetware.kv.etcd import EtcdAddress, EtcdEngine
-from wetware.kv.etcd.member import check_setup
+from wetware.kv.external_address import parse_external_address
 from wetware.kv.fencing import advance_revision_to
 from wetware.kv.local_replica import LocalReplica
 from wetware.kv.member_server import MemberServer
@@ -40,10 +39,11 @@ from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
 from wetware.kv.store_neighbours import SilentSeedsError, StoreNeighbours
+from wetware.kv.usage import CountingEngine
 from wetware.schema.store_capnp import Member_Server
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
     from pathlib import Path
 
     from wetware.capnp.client import Client
@@ -54,8 +54,9 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
-    from wetware.kv.etcd.quota import EtcdQuota
+    from wetware.kv.external import ExternalEngine
     from wetware.kv.session_replicas import SessionReplicas
+    from wetware.kv.usage import Excess
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
 
@@ -86,10 +87,11 @@ class ClusterStore:
     Args:
         data: the node's data directory; None if this node holds no replica.
         blobs: the node's blobs.
-        etcd: the address of an etcd cluster to use instead of the embedded engine.
+        address: the address of an etcd or a PostgreSQL to use instead of the embedded engine.
         sessions: stores the saved sessions that other nodes send; None if this node stores none.
 
     Attributes:
+        address: the parsed address; None for the embedded engine.
         service: creates store handles for accounts.
         blobs: replicates the blobs that stored values reference.
         named: returns the local capability behind a cluster-wide name (`cluster_names.py`).
@@ -99,7 +101,7 @@ class ClusterStore:
         self,
         data: Path | None,
         blobs: NodeBlobs[Any],
-        etcd: str = "",
+        address: str = "",
         sessions: SessionReplicas | None = None,
     ) -> None:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
@@ -111,9 +113,9 @@ class ClusterStore:
         self.service.keep = self.blobs.reference
         self._node_blobs = blobs
         self.named: Callable[[int, bool], Client] = _fail_unknown_capability
-        self._etcd = EtcdAddress.parse(etcd) if etcd else None
-        self.own = LocalReplica(None if etcd else data, self.blobs.hand_over)
-        self._etcd_engine: EtcdEngine | None = None
+        self.address = parse_external_address(address) if address else None
+        self.own = LocalReplica(None if address else data, self.blobs.hand_over)
+        self._external: ExternalEngine | None = None
         self._neighbours: StoreNeighbours | None = None
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
         self._monitor_task: asyncio.Task[None] | None = None
@@ -134,8 +136,8 @@ class ClusterStore:
 
     async def open(self) -> None:
         """Open this node's replica, if it has one, in time for the first heartbeat to announce it."""
-        if self._etcd is not None:
-            check_setup(self._etcd)
+        if self.address is not None:
+            self.address.check_setup()
         await self.own.open()
 
     async def join(
@@ -206,22 +208,22 @@ class ClusterStore:
             self.sessions.set_neighbours(None)
 
     async def close(self) -> None:
-        """Stop this node's replica, and disconnect from etcd."""
+        """Stop this node's replica, and disconnect from an external engine."""
         self._closing.set()
         if self.blobs.bucket is not None:
             await self.blobs.bucket.close()
         self.service.close()
         await self.own.stop()
-        if self._etcd_engine is not None:
-            await self._etcd_engine.close()
-            self._etcd_engine = None
+        if self._external is not None:
+            await self._external.close()
+            self._external = None
 
     # --- this node's replica
     @property
     def replica_state(self) -> ReplicaState | None:
         """The state of this node's replica; None if the node cannot hold one."""
-        if self._etcd is not None:
-            return ReplicaState(ETCD_STORE_ID, 0, empty=False)
+        if self.address is not None:
+            return ReplicaState(self.address.store_id, 0, empty=False)
         return self.own.state
 
     @property
@@ -230,9 +232,12 @@ class ClusterStore:
         return self._neighbours
 
     @property
-    def etcd_quota(self) -> EtcdQuota | None:
-        """The use of etcd's quota; None unless this node uses an etcd whose address states one."""
-        return None if self._etcd_engine is None else self._etcd_engine.quota
+    def external(self) -> ExternalEngine | None:
+        """The external engine, which connects on first use; None for the embedded engine."""
+        if self.address is not None and self._external is None:
+            self.own.check_not_stopped()
+            self._external = self.address.connect("ww" if self._neighbours is None else self._neighbours.ns)
+        return self._external
 
     @property
     def live_members(self) -> set[int]:
@@ -243,16 +248,17 @@ class ClusterStore:
     @property
     def exists(self) -> bool:
         """Whether the cluster has a store that was ever written to."""
-        if self._etcd is not None:
+        if self.address is not None:
             return True
         if self._neighbours is None:
             return self.own.engine is not None
         return any(copy.store and not copy.empty for copy in self._neighbours.replicas().values())
 
     async def identity(self) -> str:
-        """Return a name that changes when the store is restored or recovered, or is in another etcd."""
-        if isinstance(engine := await self._select_engine(), EtcdEngine):
-            return await engine.keys.identity()
+        """Return a name that changes when the store is restored or recovered, or is a copy."""
+        await self._select_engine()
+        if (external := self.external) is not None:
+            return await external.identity()
         copies = [self.own.state] if self._neighbours is None else self._neighbours.replicas().values()
         if len(stores := {copy.store for copy in copies if copy is not None and copy.store}) != 1:
             raise BrokenError("the nodes do not agree on the store yet: see `ww kv status`")
@@ -310,7 +316,7 @@ class ClusterStore:
         return engine
 
     async def engine(self) -> Engine:
-        """Return the storage engine that this node uses: its own replica, other nodes' replicas, or etcd."""
+        """Return the engine that this node uses: its own replica, other nodes', or an external one."""
         return await self._select_engine()
 
     async def replica_member(self) -> Member:
@@ -340,12 +346,10 @@ class ClusterStore:
         return own if own is not None and self._cached_engine() is own and own.has_leader else None
 
     async def _find_engine(self) -> Engine:
-        self.own.check_not_stopped()  # also without a replica, or this would connect to etcd again
+        self.own.check_not_stopped()
         neighbours = self._neighbours
-        if self._etcd is not None:
-            if self._etcd_engine is None:
-                self._etcd_engine = EtcdEngine(self._etcd, "ww" if neighbours is None else neighbours.ns)
-            return self._etcd_engine
+        if (external := self.external) is not None:
+            return external
         if neighbours is None:
             if not self.own.is_enabled:
                 raise LocalError(
@@ -493,11 +497,11 @@ class ClusterStore:
             )
 
     async def voters(self) -> list[str | None]:
-        """Return each voter's peer id, with None for an unreachable voter. With etcd, the list is empty."""
+        """Return each voter's peer id, with None for an unreachable voter. An external store has none."""
         return await self._read(self._voters)
 
     async def _voters(self, engine: Engine) -> list[str | None]:
-        if self._etcd is not None or self._neighbours is None:
+        if self.address is not None or self._neighbours is None:
             return []
         await engine.get(())  # the replica's membership is current only after a linearizable read
         if isinstance(engine, RemoteEngine):
@@ -563,6 +567,21 @@ class ClusterStore:
         """See `Engine.commit`."""
         started = perf_counter()
         outcome = await self._write(lambda engine: engine.commit(transaction))
+        self.service.write_seconds.observe(perf_counter() - started)
+        return outcome
+
+    @property
+    def keeps_usage(self) -> bool:
+        """See `CountingEngine`."""
+        return isinstance(self.external, CountingEngine)
+
+    async def commit_within(
+        self, transaction: Transaction, records: str, limits: Mapping[str, int]
+    ) -> Committed | Excess:
+        """See `CountingEngine.commit_within`."""
+        engine, started = self.external, perf_counter()
+        assert isinstance(engine, CountingEngine), "the caller has checked `keeps_usage`"
+        outcome = await self._write(lambda _: engine.commit_within(transaction, records, limits))
         self.service.write_seconds.observe(perf_counter() - started)
         return outcome
 

@@ -1,6 +1,6 @@
-"""The interface of the store's engines: the embedded one, and etcd.
+"""The interface of the store's engines: the embedded one, etcd and PostgreSQL.
 
-Both pass the same tests: `tests/kv/test_engines.py`.
+All pass the same tests: `tests/kv/test_engines.py`.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.versions import describe_outdated
 from wetware.errors import STORE_STOPPED, BrokenError, LocalError, RemoteError, WetwareError
 from wetware.kv.copy_fence import CopyFence, FencedClientServer
-from wetware.kv.core.group import ETCD_STORE_ID, ReplicaState, must_drop_replica
+from wetware.kv.core.group import EXTERNAL_STORES, ReplicaState, must_drop_replica
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.revision_skips import revision_after_gap
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
@@ -225,7 +225,9 @@ class LocalReplica:
         has_data = self.state is not None and not self.state.empty
         if self._neighbours is not None and not self.known_store_id and not has_data:
             copies = self._neighbours.outdated_replicas().items()
-            self.record_cluster_store_id({peer: copy for peer, copy in copies if copy.store != ETCD_STORE_ID})
+            self.record_cluster_store_id(
+                {peer: copy for peer, copy in copies if copy.store not in EXTERNAL_STORES}
+            )
 
     def check_no_replica_is_outdated(self) -> None:
         """Raise `BrokenError` if outdated nodes have a replica of a store, or could create one."""

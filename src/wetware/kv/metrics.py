@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from wetware.base.metrics import Metric
 from wetware.kv.core.keyspace import MAX_STORE_BYTES
+from wetware.kv.external import StoreSize
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
@@ -16,8 +17,8 @@ if TYPE_CHECKING:
 __all__ = ["store_metrics"]
 
 
-def store_metrics(store: ClusterStore) -> list[Metric]:
-    """Return the write latency and, if this node has a replica, the state of the Raft group."""
+def store_metrics(store: ClusterStore, external: StoreSize | None = None) -> list[Metric]:
+    """Return the write latency, and the state of this node's replica or the size of an external store."""
     operations = store.service.operations
     warnings = [] if operations is None else operations.report()["problems"]
     metrics = [
@@ -32,8 +33,7 @@ def store_metrics(store: ClusterStore) -> list[Metric]:
         metrics += store.blobs.bucket.bucket.metrics()
     engine = store.own.engine
     if engine is None:
-        quota = store.etcd_quota
-        return metrics if quota is None else [*metrics, *_size_metrics(quota.size, quota.limit)]
+        return metrics if external is None else [*metrics, *_size_metrics(external)]
     status, keyspace = engine.node.status(), engine.keyspace
     reachable = len({*store.live_members, status.id}.intersection(status.voters))
     working = reachable - bool(store.own.failure and status.id in status.voters)
@@ -47,13 +47,14 @@ def store_metrics(store: ClusterStore) -> list[Metric]:
         Metric("store_term", "The Raft term, which each election increases.", status.term),
         Metric("store_committed_index", "The last log entry known to be committed.", status.committed),
         Metric("store_applied_index", "The last log entry that the replica has applied.", status.applied),
-        Metric("store_keys", "Keys in the replica.", len(keyspace)),
-        *_size_metrics(keyspace.size, MAX_STORE_BYTES),
+        *_size_metrics(StoreSize(keyspace.size, MAX_STORE_BYTES, len(keyspace))),
     ]
 
 
-def _size_metrics(size: int, limit: int) -> list[Metric]:
-    return [
-        Metric("store_size_bytes", "Size of all keys and values, or of etcd's data.", size),
-        Metric("store_size_max_bytes", "Size at which the store rejects new data.", limit),
-    ]
+def _size_metrics(size: StoreSize) -> list[Metric]:
+    known = (
+        ("store_keys", "Keys in the store.", size.keys),
+        ("store_size_bytes", "Size of all keys and values, or of etcd's data.", size.bytes),
+        ("store_size_max_bytes", "Size at which the store rejects new data.", size.limit),
+    )
+    return [Metric(name, text, value) for name, text, value in known if value is not None]

@@ -12,7 +12,7 @@ from wetware.errors import LocalError, RemoteError, WetwareError
 from wetware.kv.core import keyspace
 from wetware.kv.core.group import (
     DEFAULT_VOTER_COUNT,
-    ETCD_STORE_ID,
+    EXTERNAL_STORES,
     VOTER_LOST_AFTER_SECONDS,
     ReplicaState,
     choose_route,
@@ -20,11 +20,14 @@ from wetware.kv.core.group import (
 )
 from wetware.kv.core.reserve import size_warnings
 from wetware.kv.core.status_notes import REFUSED_PREFIX
-from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from wetware.base.versions import Version
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.kv.external import ExternalEngine
+    from wetware.kv.external_address import ExternalAddress
     from wetware.kv.store_neighbours import StoreNeighbours
 
 __all__ = ["Operations"]
@@ -91,9 +94,9 @@ class Operations:
 
     async def status(self) -> dict[str, Any]:
         """Return the result of `Store.status`. It needs no quorum, and creates no store."""
-        neighbours, copy = self._neighbours, self._store.replica_state
-        if copy is not None and copy.store == ETCD_STORE_ID:
-            return await self._etcd_status()
+        neighbours, address, external = self._neighbours, self._store.address, self._store.external
+        if address is not None and external is not None:
+            return await self._external_status(address.store_id, external)
         copies, problems = await neighbours.confirmed_replicas(), list[str]()
         try:
             self._store.own.check_known_store_is_reachable(copies)
@@ -142,39 +145,32 @@ class Operations:
             incarnations = None if guard is None else guard.history.get(member)
             names = {} if incarnations is None else {"peer": incarnations.peer, "name": incarnations.name}
             if (
-                copies.get(names.get("peer", ""), ReplicaState()).store != ETCD_STORE_ID
+                copies.get(names.get("peer", ""), ReplicaState()).store not in EXTERNAL_STORES
             ):  # else it is listed already
                 rows.append({**names, "member": member, "role": role, "reachable": False})
         return {"store": copies[first["peer"]].store, "nodes": rows, "problems": problems}
 
-    async def _etcd_status(self) -> dict[str, Any]:
-        engine, problems = await self._store.engine(), self._neighbours.policy_problems()
-        assert isinstance(engine, EtcdEngine), "the store is in etcd"
-        try:
-            problems += filter(None, [await engine.compactor.history_growth_warning()])
-            problems += [] if engine.quota is None else await engine.quota.problems()
-        except WetwareError as error:
-            problems.append(str(error))
-        health, current = await engine.keys.connection.health(), engine.keys.connection.current
-        rows = [
-            {
-                "name": each.endpoint,
-                "role": "in use" if each is current else "standby",
-                "reachable": not error,
-            }
-            for each, error in health.items()
+    async def _external_status(self, store_id: str, engine: ExternalEngine) -> dict[str, Any]:
+        (servers, problems), system = await engine.status(), EXTERNAL_STORES[store_id]
+        rows = [{"name": each.name, "role": each.role, "reachable": not each.error} for each in servers]
+        problems += [f"{system} at {each.name}: {each.error}" for each in servers if each.error]
+        others = {copy.store for copy in self._neighbours.replicas().values()} - {store_id}
+        problems += [
+            f"some nodes use {system} for the store, and others {EXTERNAL_STORES[other]}: start all with the "
+            "same --store"
+            for other in others & EXTERNAL_STORES.keys()
         ]
-        problems += [f"etcd at {each.endpoint}: {error}" for each, error in health.items() if error]
-        return {"store": ETCD_STORE_ID, "nodes": rows, "problems": problems}
+        return {"store": store_id, "nodes": rows, "problems": self._neighbours.policy_problems() + problems}
 
     async def nodes_before(self, version: Version) -> list[str]:
         """See `StoreService.nodes_before`."""
         await self._neighbours.wait_for_discovery()  # an older node may not have been heard yet
         return nodes_before(self._neighbours.granted_heartbeats(), version)
 
-    def _refuse_if_etcd(self, command: str) -> None:
-        if (self._store.replica_state or ReplicaState()).store == ETCD_STORE_ID:
-            raise LocalError(f"the store is in etcd, which manages its own members: see `{command} --help`")
+    def _refuse_if_external(self, advice: Callable[[ExternalAddress], str]) -> None:
+        if (address := self._store.address) is not None:
+            system = EXTERNAL_STORES[address.store_id]
+            raise LocalError(f"the store is in {system}, which manages its own members: {advice(address)}")
 
     async def recover(self) -> str:
         """Start a new store from the newest reachable replica, and return its id.
@@ -182,7 +178,7 @@ class Operations:
         Raises:
             LocalError: the store has a quorum, so a recovery would lose acknowledged writes.
         """
-        self._refuse_if_etcd("etcdctl snapshot restore")
+        self._refuse_if_external(lambda address: address.how_to_recover)
         store = await self._recover_from_newest_replica()
         # Until the other survivors have dropped the old store, calls would fail with `TwoStoresError`.
         with contextlib.suppress(TimeoutError):
@@ -213,7 +209,7 @@ class Operations:
 
     async def remove(self, member: int) -> None:
         """Remove a member from the group. Raises `LocalError` if the store would lose its quorum."""
-        self._refuse_if_etcd("etcdctl member remove")
+        self._refuse_if_external(lambda address: address.how_to_remove)
         await self._store.get(())  # fails with the usual advice if there is no quorum
         rows = (await self.status()).get("nodes", [])
         members = {row["member"]: row for row in rows if row["role"] in ("leader", "voter", "learner")}
@@ -274,7 +270,7 @@ class Operations:
             self._ready_member_id = None
             return failure
         # Readiness is not withdrawn with the quorum: programs still run, and load balancers need the node.
-        if copy is None or copy.store == ETCD_STORE_ID or self._ready_member_id == copy.member:
+        if copy is None or copy.store in EXTERNAL_STORES or self._ready_member_id == copy.member:
             return ""
         try:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):

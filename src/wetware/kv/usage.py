@@ -5,9 +5,10 @@
 
 Invariants:
 
-1. A key counts against the account that wrote it last, through any node, until it is deleted. So each node
-   watches the records of the limited accounts that write through it.
-2. Concurrent writes through other nodes are not visible yet, so a limit can be exceeded by their size.
+1. A key counts against the account that wrote it last, through any node, until it is deleted.
+2. A `CountingEngine` adds up the records itself, and checks the limits in the same transaction. On the other
+   engines, each node mirrors the records of the limited accounts that write through it. Concurrent writes
+   through other nodes are not visible there yet, so a limit can be exceeded by their size.
 3. A record is valid while its key has the record's version. Before a write is rejected, the records of keys
    that another account has since overwritten are deleted, at most once in `STALE_SCAN_SECONDS`.
 4. Accounts without a limit are not tracked, so their writes have no overhead.
@@ -18,13 +19,15 @@ Tests: `tests/kv/test_store_usage.py`.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from hashlib import sha256
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
 from wetware.base.uninterrupted import shield
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.core.transaction import (
+    MAX_PAGE_ITEMS,
     MAX_TRANSACTION_BYTES,
     MAX_TRANSACTION_KEYS,
     Committed,
@@ -38,14 +41,40 @@ if TYPE_CHECKING:
 
     from wetware.kv.engine import Engine
 
-__all__ = ["Usage"]
+__all__ = ["CountingEngine", "Excess", "Usage"]
 
 IDLE_SECONDS: Final = 60.0
 """How long an account's records are still watched after its last write."""
 STALE_SCAN_SECONDS: Final = 60.0
 """A scan compares all of an account's records, on the event loop that all accounts share."""
+STALE_WAIT_SECONDS: Final = 5.0
+"""How long a rejection waits for a scan of the records in a `CountingEngine`. There can be millions."""
+_PAUSES_PER_SCAN: Final = 10
+"""The time between two such scans, as a multiple of the last one's duration."""
 _BLOB_RECORD_PREFIX: Final = ".ww/blobs/"
 _RETRY_INTERVAL_SECONDS: Final = 1.0
+
+
+class Excess(NamedTuple):
+    """A limit that a write would exceed: its prefix, the bytes after the write, and the maximum."""
+
+    prefix: str
+    used: int
+    maximum: int
+
+
+@runtime_checkable
+class CountingEngine(Protocol):
+    """An engine that can keep the totals of usage records, so that nodes need no object for each key."""
+
+    @property
+    def keeps_usage(self) -> bool:
+        """Whether `commit_within` works. An engine that routes requests depends on their destination."""
+
+    async def commit_within(
+        self, transaction: Transaction, records: str, limits: Mapping[str, int]
+    ) -> Committed | Excess:
+        """Commit, unless the usage records below `records` would exceed one of the `limits`."""
 
 
 class _CountedKey(NamedTuple):
@@ -70,6 +99,7 @@ class Usage:
         self, engine: Callable[[], Engine], account: str, records: str, on_idle: Callable[[], object]
     ) -> None:
         self._engine = engine
+        self._counter = each if isinstance(each := engine(), CountingEngine) and each.keeps_usage else None
         self._account = account
         self._records = records
         self._on_idle = on_idle
@@ -77,13 +107,14 @@ class Usage:
         self._totals: dict[str, int] = {}  # by the prefix of a limit, including writes in progress
         self._loaded: asyncio.Future[int] | None = None
         self._following: asyncio.Task[None] | None = None
+        self._scan: asyncio.Task[None] | None = None
         self._last_write_at = 0.0
         self._next_scan_at = -math.inf
 
     def close(self) -> None:
         """Stop watching the account's usage records."""
-        if self._following is not None:
-            self._following.cancel()
+        for task in filter(None, (self._following, self._scan)):
+            task.cancel()
 
     # --- writing
     async def commit(self, transaction: Transaction, limits: Mapping[str, int], internal: int) -> Committed:
@@ -106,22 +137,23 @@ class Usage:
                 f"but this one has {len(own) + len(deletes)}: split it",
                 limit="keys of a transaction",
             )
-        await self._ensure_records_are_watched()
         sizes = {key: key_size(key) + len(puts[key]) for key in own} | dict.fromkeys(deletes, 0)
         for key in own if internal else ():  # a value's blob record counts with its key
             sizes[key] += len(puts.get(_BLOB_RECORD_PREFIX + key, b""))
+        records = {self._usage_record_key(key): f"{sizes[key]} {key}".encode() for key in own}
+        gone = tuple(map(self._usage_record_key, deletes))
+        whole = transaction._replace(puts={**puts, **records}, deletes=(*deletes, *gone))
+        if self._counter is not None:
+            return await self._commit_in_counter(self._counter, whole, limits)
+        await self._ensure_records_are_watched()
         if self._exceeded_limit(sizes, limits) is not None:
             await self._delete_stale_records()
             if (excess := self._exceeded_limit(sizes, limits)) is not None:
                 raise self._limit_error(*excess)
         growth = {key: max(size - self._counted_size(key), 0) for key, size in sizes.items()}
-        records = {self._usage_record_key(key): f"{sizes[key]} {key}".encode() for key in own}
-        gone = tuple(map(self._usage_record_key, deletes))
         self._add(growth)  # reserve the space, or concurrent writes would all count on it
         try:
-            committed = await self._engine().commit(
-                transaction._replace(puts={**puts, **records}, deletes=(*deletes, *gone))
-            )
+            committed = await self._engine().commit(whole)
         finally:
             self._add({key: -size for key, size in growth.items()})
         if committed:
@@ -139,10 +171,8 @@ class Usage:
         held = self._counted_keys.get(self._usage_record_key(key))
         return 0 if held is None else held.size
 
-    def _exceeded_limit(
-        self, sizes: Mapping[str, int], limits: Mapping[str, int]
-    ) -> tuple[str, int, int] | None:
-        """Return (prefix, usage, maximum) for the first limit that these writes would exceed, or None."""
+    def _exceeded_limit(self, sizes: Mapping[str, int], limits: Mapping[str, int]) -> Excess | None:
+        """Return the first limit that these writes would exceed, or None."""
         for prefix, maximum in limits.items():
             if prefix not in self._totals:
                 self._totals[prefix] = sum(
@@ -152,7 +182,7 @@ class Usage:
                 size - self._counted_size(key) for key, size in sizes.items() if key.startswith(prefix)
             )
             if growth > 0 and self._totals[prefix] + growth > maximum:
-                return prefix, self._totals[prefix] + growth, maximum
+                return Excess(prefix, self._totals[prefix] + growth, maximum)
         return None
 
     def _limit_error(self, prefix: str, used: int, maximum: int) -> LimitError:
@@ -177,7 +207,10 @@ class Usage:
         if self._last_write_at < self._next_scan_at:
             return
         self._next_scan_at = self._last_write_at + STALE_SCAN_SECONDS
-        left = sorted(self._counted_keys.items())
+        await self._delete_stale_among(self._counted_keys)
+
+    async def _delete_stale_among(self, counted: Mapping[str, _CountedKey]) -> None:
+        left = sorted(counted.items())
         while left:
             some, size = dict[str, _CountedKey](), 0
             while left and len(some) < MAX_TRANSACTION_KEYS and size < MAX_TRANSACTION_BYTES:
@@ -195,10 +228,45 @@ class Usage:
             }
             for record, version in stale.items():
                 deleted = await self._engine().commit(Transaction({record: version}, {}, (record,)))
-                if deleted or not deleted.found:  # it may have ended with its lease
+                if self._counter is None and (deleted or not deleted.found):  # its lease may have ended
                     self._apply_record_change(record, b"", deleted.revision)
 
-    # --- writes through all nodes
+    # --- totals in the engine
+    async def _commit_in_counter(
+        self, counter: CountingEngine, transaction: Transaction, limits: Mapping[str, int]
+    ) -> Committed:
+        loop = asyncio.get_running_loop()
+        self._last_write_at = loop.time()
+        if self._following is None:
+            self._following = loop.create_task(self._end_when_idle(), name="store usage of an account")
+        outcome = await counter.commit_within(transaction, self._records, limits)
+        if isinstance(outcome, Excess) and loop.time() >= self._next_scan_at:
+            self._next_scan_at = math.inf
+            self._scan = loop.create_task(self._scan_stored_records(), name="stale usage records")
+            await asyncio.wait([self._scan], timeout=STALE_WAIT_SECONDS)
+            outcome = await counter.commit_within(transaction, self._records, limits)
+        if isinstance(outcome, Excess):
+            raise self._limit_error(*outcome)
+        return outcome
+
+    async def _scan_stored_records(self) -> None:
+        clock, after, more = asyncio.get_running_loop().time, "", True
+        started = clock()
+        with contextlib.suppress(WetwareError):  # the next scan begins again
+            while more:
+                items, more, _ = await self._engine().page(self._records, after, MAX_PAGE_ITEMS)
+                counted = {item.key: _parse_record(item.value, item.version) for item in items}
+                await self._delete_stale_among(counted)
+                after = items[-1].key if items else after
+        self._next_scan_at = clock() + max(STALE_SCAN_SECONDS, _PAUSES_PER_SCAN * (clock() - started))
+
+    async def _end_when_idle(self) -> None:
+        clock = asyncio.get_running_loop().time
+        while clock() < max(self._last_write_at + IDLE_SECONDS, self._next_scan_at):  # noqa: ASYNC110
+            await asyncio.sleep(IDLE_SECONDS)
+        self._on_idle()
+
+    # --- the mirror of the writes through all nodes
     async def _ensure_records_are_watched(self) -> None:
         """Start watching the account's usage records if necessary, and wait until they are loaded."""
         loop = asyncio.get_running_loop()
@@ -272,11 +340,17 @@ class Usage:
             return
         if old is not None:
             self._add({old.key: -old.size})
-        size, _, key = value.decode(errors="replace").partition(" ")
-        if size.isdigit():
-            self._counted_keys[record] = _CountedKey(key, int(size), version)
-            self._add({key: int(size)})
+        counted = _parse_record(value, version)
+        if counted.key:
+            self._counted_keys[record] = counted
+            self._add({counted.key: counted.size})
         elif from_watch:
             self._counted_keys.pop(record, None)
         else:
-            self._counted_keys[record] = _CountedKey("", 0, version)
+            self._counted_keys[record] = counted
+
+
+def _parse_record(value: bytes, version: int) -> _CountedKey:
+    """Return what a record counts. An empty or invalid one counts nothing, for the empty key."""
+    size, _, key = value.decode(errors="replace").partition(" ")
+    return _CountedKey(key, int(size), version) if size.isdigit() else _CountedKey("", 0, version)

@@ -39,6 +39,7 @@ ALL_EXTRAS: Final = {
     ),
     "mcp": Extra("ww mcp", ("mcp>=2.4.1,<3",)),
     "etcd": Extra("a key-value store in etcd", ("aetcd>=1.0,<2",)),
+    "postgres": Extra("a key-value store in PostgreSQL", ("asyncpg>=0.32,<1",)),
     "s3": Extra("blobs in an S3 bucket", ("obstore>=0.12.1,<0.13",)),
     "testing": Extra("pytest fixtures", ("pytest>=9.2", "pytest-asyncio>=1.5")),
     "traces": Extra("OpenTelemetry traces", ("opentelemetry-api>=1.46.2,<2",)),

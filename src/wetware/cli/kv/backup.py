@@ -122,7 +122,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
 @client_options
 @json_option
 def restore(*, file: Path, skip_versions: int | None, **options: Any) -> BackupResult:
-    """Restore FILE into the cluster's store, which must be empty. Works with the embedded store and etcd.
+    """Restore FILE into the cluster's store, which must be empty. The backup can be from any engine.
 
     Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
     backup is read from stdin. Needs the grant `backup`.

@@ -15,6 +15,7 @@ from wetware.cli.app import json_option
 from wetware.cli.connection_options import client_options, cluster_query
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, SilentResult, Table, Text
+from wetware.kv.core.group import EXTERNAL_STORES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,9 +48,10 @@ class StatusResult(Status):
     def output_blocks(self) -> Sequence[Block]:
         """Return a table of the store's members, followed by any problems."""
         warnings = [Text(f"warning: {problem}") for problem in self.problems]
-        if self.store == "etcd":
+        if self.store in EXTERNAL_STORES:
             members = [(row["name"], row["role"], "yes" if row["reachable"] else "no") for row in self.nodes]
-            return [Table("the store is in etcd", ("member", "role", "reachable"), members), *warnings]
+            title = f"the store is in {EXTERNAL_STORES[self.store]}"
+            return [Table(title, ("member", "role", "reachable"), members), *warnings]
         rows = [_table_cells(row) for row in self.nodes]
         voters = [row["reachable"] for row in self.nodes if row["role"] in ("leader", "voter")]
         if not all(voters):
@@ -126,8 +128,8 @@ def remove(*, node: str, **options: Any) -> SilentResult:
         async with cluster_query(writes=True, **options) as client:
             store = store_of(client.session)
             found = await read_status(store)
-            # For etcd, the node responds with the right advice.
-            member = 0 if found.store == "etcd" else _find_member_id(node, found.nodes)
+            # For an external store, the node responds with the right advice.
+            member = 0 if found.store in EXTERNAL_STORES else _find_member_id(node, found.nodes)
             await store.capability.remove_member(member=member)
             left = [row for row in found.nodes if row["member"] != f"{member:x}"]
             if sum(row["role"] in ("leader", "voter") for row in left) == len(left) == 2:

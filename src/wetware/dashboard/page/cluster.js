@@ -92,7 +92,7 @@ export async function node(route) {
 
 export async function store() {
   const { store, members, problems } = await request("/store");
-  const ifReachable = (cell) => (row) => row.reachable && row.peer && cell(row); // a member of etcd has only an address
+  const ifReachable = (cell) => (row) => row.reachable && row.peer && cell(row); // a server of etcd or PostgreSQL has only an address
   return [
     heading([], "Key-value store"),
     problemList(problems),

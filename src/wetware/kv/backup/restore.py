@@ -91,7 +91,8 @@ class RestoreServer(Restore_Server):
                     )
                     raise RemoteError(
                         f"cannot restore into a store that has data ({found}): start the nodes with empty "
-                        "--data directories, or with an unused etcd namespace, and a gateway with --no-token"
+                        "--data directories, or with a namespace that is unused in their --store, and a "
+                        "gateway with --no-token"
                     )
 
     @contextlib.asynccontextmanager

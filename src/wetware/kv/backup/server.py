@@ -27,8 +27,6 @@ from wetware.kv.backup.snapshot import PEER_TIMEOUT_SECONDS, LocalBlobs, Snapsho
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.bucket.backups import retain_objects
 from wetware.kv.embedded import EmbeddedEngine
-from wetware.kv.etcd import EtcdEngine
-from wetware.kv.etcd.restore import EtcdRestore
 from wetware.schema.backup_capnp import Backups, Backups_Server
 
 if TYPE_CHECKING:
@@ -83,12 +81,15 @@ class BackupServer(Backups_Server):
                 allowed=MAX_TRANSFERS,
             )
 
+    async def _must_forward(self) -> bool:
+        return self._store.external is None and not isinstance(await self._store.engine(), EmbeddedEngine)
+
     async def _remote_backups(self) -> Backups:
         member = await self._store.replica_member()
         return Backups(hook_of((await member.backups()).backups))
 
     async def snapshot(self, *, context: Any) -> Any:
-        if not isinstance(await self._store.engine(), EmbeddedEngine | EtcdEngine):
+        if await self._must_forward():
             taken = await (await self._remote_backups()).snapshot()
             return {
                 "snapshot": taken.snapshot,
@@ -109,9 +110,9 @@ class BackupServer(Backups_Server):
 
     async def _freeze(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
         await self._store.get(())  # a barrier: the local replica has every acknowledged write after it
+        if (external := self._store.external) is not None:
+            return await external.snapshot()
         engine = await self._store.engine()
-        if isinstance(engine, EtcdEngine):
-            return await engine.snapshot()
         if not isinstance(engine, EmbeddedEngine):
             raise RemoteError("this node no longer has a replica of the store: run the backup again")
         return engine.keyspace.revision, len(engine.keyspace), _pages(engine.keyspace.frozen_items())
@@ -149,8 +150,8 @@ class BackupServer(Backups_Server):
         unsaved = await self.save_sandboxes(SAVE_SECONDS) if save and self.save_sandboxes else 0
         store = (await self._blobs.ensure_open()).store
         retention = await asyncio.to_thread(_Retention, store, asyncio.get_running_loop())
-        if isinstance(engine := await self._store.engine(), EtcdEngine):
-            retention.on_end.append(engine.compactor.hold())
+        if (external := self._store.external) is not None:
+            retention.on_end.append(external.hold_history())
         if self._store.blobs.bucket is not None:
             lease = await retain_objects(self._store)
             retention.on_end.append(partial(self._store.service.revoke_lease_in_background, lease))
@@ -164,14 +165,12 @@ class BackupServer(Backups_Server):
     async def restore(self, *, revision: int, context: Any) -> Any:
         if revision > MAX_REVISION:
             raise LocalError(f"cannot restore at version {revision}: the maximum is {MAX_REVISION}")
-        engine = await self._store.engine()
-        if not isinstance(engine, EmbeddedEngine | EtcdEngine):
+        if await self._must_forward():
             backups = await self._remote_backups()
             return {"restore": (await backups.restore(revision=revision)).restore}
         self._check_capacity()
-        target = (
-            EtcdRestore(engine.keys) if isinstance(engine, EtcdEngine) else EmbeddedRestore(self._store.own)
-        )
+        external = self._store.external
+        target = EmbeddedRestore(self._store.own) if external is None else external.restore_target()
         restore = RestoreServer(self._store, target, revision)
         self._transfers.add(restore.transfer)
         try:

@@ -55,7 +55,7 @@ class EmbeddedRestore:
             self._size += key_size(item.key) + len(item.value)
         if self._size > (allowed := keyspace.size_limit(Space.FINISH)):
             raise LimitError(
-                f"the backup exceeds the store's limit of {allowed} bytes: use etcd",
+                f"the backup exceeds the store's limit of {allowed} bytes: use PostgreSQL",
                 limit="store",
                 used=self._size,
                 allowed=allowed,

@@ -32,7 +32,8 @@ from wetware.errors import BrokenError, LocalError
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-__all__ = ["ETCD_STORE_ID", "REPLICA_META_KEY", "VOTER_LOST_AFTER_SECONDS", "VOTER_META_ENTRY"]
+__all__ = ["ETCD_STORE_ID", "EXTERNAL_STORES", "POSTGRES_STORE_ID"]
+__all__ += ["REPLICA_META_KEY", "VOTER_LOST_AFTER_SECONDS", "VOTER_META_ENTRY"]
 __all__ += [
     "ABSTAINING_SPARE",
     "VOTE_META_ENTRIES",
@@ -49,7 +50,9 @@ __all__ += [
 ]
 
 ETCD_STORE_ID: Final = "etcd"
-"""The store id that a node reports if its store is in etcd."""
+POSTGRES_STORE_ID: Final = "postgres"
+EXTERNAL_STORES: Final = {ETCD_STORE_ID: "etcd", POSTGRES_STORE_ID: "PostgreSQL"}
+"""The store ids that nodes report if their store is in another system, with that system's name."""
 REPLICA_META_KEY: Final = "ww.store"
 """The heartbeat metadata key that describes a node's replica."""
 VOTER_META_ENTRY: Final = "ww.voter=1"
@@ -134,12 +137,13 @@ def choose_route(
 
     Raises:
         TwoStoresError: there are two stores with data.
-        LocalError: the other nodes use etcd.
+        LocalError: the other nodes use an external store.
         BrokenError: there is no store, and no node that may create one.
     """
-    if any(copy.store == ETCD_STORE_ID for copy in copies.values()):
+    if systems := [EXTERNAL_STORES[copy.store] for copy in copies.values() if copy.store in EXTERNAL_STORES]:
         raise LocalError(
-            "other nodes of this cluster use etcd for the store: start this one with the same --store"
+            f"other nodes of this cluster use {systems[0]} for the store: "
+            "start this one with the same --store"
         )
     full = {copy.store for copy in copies.values() if not copy.empty}
     if len(full) > 1:

@@ -32,10 +32,12 @@ from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
 from wetware.kv.etcd.numbering import INTERNAL_PREFIX, LEASE_COUNTER_KEY
 from wetware.kv.etcd.quota import EtcdQuota
+from wetware.kv.etcd.restore import EtcdRestore
 from wetware.kv.etcd.watches import Watches
+from wetware.kv.external import ServerStatus, StoreSize
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 
     from wetware.kv.core.transaction import Event, Item, Lease, Transaction
     from wetware.kv.etcd.address import EtcdAddress
@@ -56,7 +58,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class EtcdEngine:
-    """An `Engine` that keeps the key-value store in etcd.
+    """An `ExternalEngine` that keeps the key-value store in etcd.
 
     Args:
         address: the address of the etcd cluster.
@@ -83,6 +85,39 @@ class EtcdEngine:
             task.cancel()
         self._watches.close()
         await self.keys.connection.close()
+
+    async def identity(self) -> str:
+        """See `ExternalEngine.identity`."""
+        return await self.keys.identity()
+
+    def hold_history(self) -> Callable[[], None]:
+        """See `ExternalEngine.hold_history`."""
+        return self.compactor.hold()
+
+    def restore_target(self) -> EtcdRestore:
+        """See `ExternalEngine.restore_target`."""
+        return EtcdRestore(self.keys)
+
+    async def size(self) -> StoreSize | None:
+        """See `ExternalEngine.size`. It is known only if the address states a quota."""
+        if self.quota is None:
+            return None
+        await self.quota.refresh()
+        return StoreSize(self.quota.size, self.quota.limit)
+
+    async def status(self) -> tuple[list[ServerStatus], list[str]]:
+        """See `ExternalEngine.status`."""
+        problems: list[str] = []
+        try:
+            problems += filter(None, [await self.compactor.history_growth_warning()])
+            problems += [] if self.quota is None else await self.quota.problems()
+        except WetwareError as error:
+            problems.append(str(error))
+        health, current = await self.keys.connection.health(), self.keys.connection.current
+        return [
+            ServerStatus(each.endpoint, "in use" if each is current else "standby", error)
+            for each, error in health.items()
+        ], problems
 
     # --- reads
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:

@@ -98,7 +98,10 @@ class PostgresRestore:
             )
         if rows:
             await self._connection.row(
-                "select @.add_restored($1, $2, $3, $4, $5)", self._token, *zip(*rows, strict=True), is_write=True
+                "select @.add_restored($1, $2, $3, $4, $5)",
+                self._token,
+                *zip(*rows, strict=True),
+                is_write=True,
             )
 
     async def commit(self, floor: int) -> None:

@@ -71,7 +71,9 @@ class Batches[Request, Response]:
                 self._waiting.clear()
             for each in batch:
                 if not each.response.done():
-                    each.response.set_exception(copy.copy(error) if isinstance(error, WetwareError) else error)
+                    each.response.set_exception(
+                        copy.copy(error) if isinstance(error, WetwareError) else error
+                    )
         else:
             for each, response in zip(batch, responses, strict=True):
                 if not each.response.done():

@@ -71,6 +71,12 @@ def describe(error: BaseException) -> str:
     return str(error).partition("\n")[0] or "no response"
 
 
+def _uncancelled[T](task: asyncio.Task[T]) -> asyncio.Future[T]:
+    """Wait for a task that outlives its caller: if it were cancelled, asyncpg would cancel its statement."""
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())  # or asyncio would log the error
+    return shield(task)
+
+
 class Database:
     """The servers of an address, and the connections to them.
 
@@ -133,9 +139,10 @@ class Database:
         try:
             ((is_standby, pid),) = await connection.fetch("select pg_is_in_recovery(), pg_backend_pid()")
             if is_standby:
-                raise ConnectionError("it is a standby")  # noqa: TRY301
-            # Shielded, so that the connection is dropped before asyncpg can send a cancellation.
-            await shield(self.schema.prepare(connection, self.address.server_names))
+                raise ConnectionError("it is a standby")
+            await _uncancelled(
+                asyncio.create_task(self.schema.prepare(connection, self.address.server_names))
+            )
         except BaseException:
             connection.terminate()
             raise
@@ -193,7 +200,7 @@ class Connection:
         task = self._task = loop.create_task(self._run(sql, arguments, asked_at, is_write=is_write))
         task.add_done_callback(lambda _: self._lock.release())
         try:
-            return await shield(task)
+            return await _uncancelled(task)
         except asyncio.CancelledError:
             if (caller := asyncio.current_task()) is not None and caller.cancelling():
                 raise

@@ -30,7 +30,7 @@ from wetware.kv.postgres.writes import Step, Writer
 from wetware.kv.usage import Excess
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 
     from wetware.kv.core.transaction import Event, Item, Lease, Transaction
     from wetware.kv.external import ServerStatus
@@ -46,8 +46,9 @@ REPORT_TIMEOUT_SECONDS: Final = 2.0
 MAX_QUIET_PREFIXES: Final = 256
 _GET: Final = "select @.settle(revision) settled, * from @.get($1)"
 _PAGE: Final = "select @.settle(revision) settled, * from @.page($1, $2, $3, $4, $5)"
-_IDENTITY: Final = """select concat_ws(' ', name, (select oid from pg_database where datname = current_database()),
-    '@.gate'::regclass::oid, (select system_identifier from pg_control_system())) from @.store"""
+_IDENTITY: Final = """select concat_ws(' ', name, '@.gate'::regclass::oid,
+    (select oid from pg_database where datname = current_database()),
+    (select system_identifier from pg_control_system())) from @.store where @.durable() >= 0"""
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -220,12 +221,16 @@ class PostgresEngine:
     # --- the rest of `ExternalEngine`
     async def identity(self) -> str:
         """See `ExternalEngine.identity`. A dump's copy differs by its numbers, and any other by its name."""
-        return str((await self._worker.row(f"{_IDENTITY} where @.durable() >= 0"))[0])
+        return str((await self._worker.row(_IDENTITY))[0])
 
     async def snapshot(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
         """See `ExternalEngine.snapshot`."""
         pages = Snapshot(self.database)
         return *await pages.begin(self._writer), pages
+
+    def hold_history(self) -> Callable[[], None]:
+        """See `ExternalEngine.hold_history`. PostgreSQL itself keeps what a snapshot needs."""
+        return lambda: None
 
     def restore_target(self) -> PostgresRestore:
         """See `ExternalEngine.restore_target`."""

@@ -65,7 +65,9 @@ class Leases:
             now = loop.time()
             due = [n for n, each in self._renewals.items() if each.last + each.interval < now + TICK_SECONDS]
             try:
-                await self._writer.write([*(Step("renew", number=n) for n in due), Step("tick")], is_urgent=True)
+                await self._writer.write(
+                    [*(Step("renew", number=n) for n in due), Step("tick")], is_urgent=True
+                )
             except WetwareError as error:
                 log.debug("cannot renew leases: %s", error)
                 pause = RETRY_SECONDS

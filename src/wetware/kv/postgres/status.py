@@ -24,7 +24,8 @@ _SETTINGS: Final = """select current_setting('synchronous_standby_names') <> '',
     (select count(*) from pg_stat_replication where application_name <> 'pg_basebackup'),
     (select count(*) from pg_stat_replication where sync_state = 'async' and state <> 'backup'),
     current_setting('fsync')::boolean, current_setting('autovacuum')::boolean,
-    exists (select from pg_stat_activity where wait_event = 'SyncRep' and query_start < now() - interval '2s')"""
+    exists (select from pg_stat_activity where wait_event = 'SyncRep'
+        and query_start < now() - interval '2s')"""
 
 
 async def probe_servers(database: Database) -> list[ServerStatus]:

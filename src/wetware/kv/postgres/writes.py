@@ -47,7 +47,7 @@ class Outcome(NamedTuple):
 
     Attributes:
         refusal: the condition that has failed; None if the request was applied.
-        number: the revision. After a refusal by "quota" or "limit", the bytes; -1 if they are not counted yet.
+        number: the revision. After a refusal by "quota" or "limit", the bytes; -1 before their first count.
     """
 
     refusal: Step | None
