@@ -13,6 +13,7 @@ GENEROUS_SECONDS = {
     "host.guest_connection.PAUSE_GRACE_SECONDS": 600.0,
     "kv.bucket.objects.PROBE_WAIT_SECONDS": 120.0,
     "kv.bucket.report.PROBE_TIMEOUT_SECONDS": 120.0,
+    "kv.postgres.address.DEFAULT_CONNECT_SECONDS": 60,
     # Longer than `until` waits: this deadline must not end a process that something else should have ended.
     "sandbox.run.DEFAULT_DEADLINE_SECONDS": 150.0,
     "sandbox.step_runner.INTERRUPT_GRACE_SECONDS": 30.0,

@@ -14,6 +14,7 @@ from wetware.base.distribution.build_info import describe_build
 from wetware.base.units import format_duration
 from wetware.base.versions import describe_outdated
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
+from wetware.kv.core.group import POSTGRES_STORE_ID
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -51,10 +52,11 @@ async def _check_blob_store(health: ClusterHealth) -> Outcome:
     if not reports:
         return "missing", f"cannot check: {silent[0].why}" if silent else "cannot check", ""
     urls = sorted({each["store_url"] or each["url"] for each in reports.values()} - {""})
-    if not urls:
-        return "ok", "the nodes replicate the blobs", ""
-    name, problems = health.node_name, defaultdict(list)
     delay = max(each.get("delete_after", 0) for each in reports.values())
+    backups = None if delay else await _advice_on_database_backups(health)
+    if not urls:
+        return backups or ("ok", "the nodes replicate the blobs", "")
+    name, problems = health.node_name, defaultdict(list)
     for peer, report in reports.items():
         problem = report["problem"] or ("" if report["url"] else "started without --blob-store")
         if not problem and report.get("delete_after", 0) < delay:
@@ -73,7 +75,19 @@ async def _check_blob_store(health: ClusterHealth) -> Outcome:
     if report["waiting"]:
         return "wrong", f"{report['waiting']} blobs are not in {report['url']} yet", "keep the nodes' disks"
     others = f", which also has the folders {', '.join(report['other_folders'])} of other stores"
-    return "ok", f"all referenced blobs are in {report['url']}{others * bool(report['other_folders'])}", ""
+    found_ok = f"all referenced blobs are in {report['url']}{others * bool(report['other_folders'])}"
+    return backups or ("ok", found_ok, "")
+
+
+async def _advice_on_database_backups(health: ClusterHealth) -> Outcome | None:
+    with contextlib.suppress(WetwareError):  # the account may not see the status
+        if (await health.kv_store_status()).store == POSTGRES_STORE_ID:
+            return (
+                "missing",
+                "PostgreSQL's own backups hold no blobs, and the nodes delete blobs that an older one needs",
+                "use `ww kv backup`, or --blob-store with ?delete_after= beyond your oldest backup's age",
+            )
+    return None
 
 
 async def _check_connections(health: ClusterHealth) -> Outcome:
