@@ -9,7 +9,7 @@ from simulated_ledger import LISTED_FIELDS, Intent, intended
 from simulated_store import SimulatedStore
 
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
-from wetware.durable_actors.core.records import ClassKeys, digest_of
+from wetware.durable_actors.core.records import MAIL_PREFIX, ClassKeys, digest_of
 from wetware.durable_actors.core.turn import (
     MAX_TURN_SECONDS,
     Outcome,
@@ -29,8 +29,9 @@ from wetware.durable_actors.node.class_host import ClassHost, LocalReplica, Surr
 from wetware.durable_actors.node.postman import Postman
 from wetware.durable_actors.node.turn_process import ClassRights, TurnCalls
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
-from wetware.kv.core.transaction import Event, Lease, Transaction
-from wetware.kv.server import RESERVED_PREFIX
+from wetware.kv.core.transaction import Lease, Transaction
+from wetware.kv.internal_records import InternalRecords
+from wetware.kv.server import RESERVED_PREFIX, StoreService
 from wetware.work.core.replicas import ReadyReplica
 
 KEYS = ClassKeys("ada", "Cell")
@@ -79,25 +80,17 @@ class NodeStore(SimulatedStore):
         with contextlib.suppress(WetwareError):
             self._world.commit(transaction, _intent.get())
 
-    # --- as `InternalRecords`, with pages of two items, so that loading takes many reads
-    async def revision(self):
-        return (await self.get([]))[1]
+    async def page(self, prefix, after, limit, since=0, *, values=True):
+        """Return pages of two messages, so that loading takes many reads."""
+        limit = 2 if prefix == RESERVED_PREFIX + MAIL_PREFIX else limit
+        return await super().page(prefix, after, limit, since, values=values)
 
-    async def items(self, prefix):
-        after = ""
-        more = True
-        while more:
-            found, more, _ = await self.page(RESERVED_PREFIX + prefix, after, 2)
-            for item in found:
-                after = item.key
-                yield item._replace(key=item.key.removeprefix(RESERVED_PREFIX))
-
-    async def changes(self, prefix, since):
-        events, revision = await self.events(RESERVED_PREFIX + prefix, since)
+    async def events(self, prefix, since, *, values=True):
+        found = await super().events(prefix, since)
         if self._world.happens("lagging watch"):
             await asyncio.sleep(self._chance.uniform(0, 5))
         await self._wait()
-        return [Event(key.removeprefix(RESERVED_PREFIX), *rest) for key, *rest in events], revision
+        return found
 
 
 class ObservedHost(ClassHost):
@@ -278,7 +271,7 @@ class Network:
     async def read_events(self, _name, key, after, *, wait):
         node = self._entry()
         page = await ClassData(node.host.records, KEYS).events(
-            key, after, (wait and node.store.changes) or None
+            key, after, (wait and node.internal.changes) or None
         )
         if self._world.happens("lost reply"):
             raise BrokenError("no reply")
@@ -305,7 +298,8 @@ class SimulatedNode:
         records = AccountRecords(service, KEYS.account, lambda: None, self._is_upgraded)
         self.host = ObservedHost(KEYS.name, records, Surroundings(name, self.clock, self._locked))
         self.caller = Caller(Network(world, self), self.clock)
-        self.postman = Postman(self.store, {KEYS: self.host}, self.clock, world.release)
+        self.internal = InternalRecords(StoreService(lambda: self.store))
+        self.postman = Postman(self.internal, {KEYS: self.host}, self.clock, world.release)
         self.delivering = world.spawn(self.postman.run())
 
     async def _is_upgraded(self):

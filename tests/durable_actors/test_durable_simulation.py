@@ -22,7 +22,7 @@ from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core import routing, turn
 from wetware.durable_actors.core.records import Message
 from wetware.durable_actors.core.retry import Retry
-from wetware.durable_actors.node import class_host, sweeper
+from wetware.durable_actors.node import class_host, mail_follower, sweeper
 
 pytestmark = [pytest.mark.interpreted, pytest.mark.search]
 MAX_SEEDS_TO_FIND_A_VIOLATION = 400
@@ -38,6 +38,14 @@ def test_invariants_hold_under_faults(seed):
 @pytest.mark.seeds(range(500), quick=4)
 def test_planned_changes_fail_no_call_and_repeat_no_turn(seed):
     assert simulate(seed, is_planned=True).violations == []
+
+
+@pytest.mark.seeds(range(500), quick=3)
+def test_invariants_hold_if_nodes_read_alarms_only_when_they_are_near(seed, monkeypatch):
+    monkeypatch.setattr(mail_follower, "MAX_HELD_MESSAGES", 0)
+    monkeypatch.setattr(mail_follower, "HOLD_SECONDS", 2.0)
+    monkeypatch.setattr(mail_follower, "SAVE_SECONDS", 1.0)
+    assert simulate(seed).violations == []
 
 
 def test_same_seed_gives_the_same_history():

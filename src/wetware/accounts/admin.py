@@ -23,12 +23,13 @@ from wetware.kept.node.ledger import KEY_PREFIXES
 from wetware.kept.node.ledger import RECORD_PREFIX as SANDBOX_PREFIX
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_TRANSACTION_KEYS
+from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.accounts_capnp import Accounts_Server
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.node import secret_store
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 
     from wetware.capnp.runtime import Server
     from wetware.cluster.core.policy import Policy
@@ -161,19 +162,28 @@ class AccountsServer(Accounts_Server):
             for name, size in (await bucket.usage(prefix.removesuffix("/"))).items():
                 usage[name]["blobs"] = max(usage[name]["blobs"], size)
         service = self._store.service
-        async for item in Store(service.internal_handle(WORK_PREFIX)).items(prefix):
-            usage[item.key.partition("/")[0]]["jobs"] += len(WORK_PREFIX + item.key) + len(item.value)
-        async for item in Store(service.internal_handle(secret_store.RECORD_PREFIX)).items(prefix):
-            usage[item.key.partition("/")[0]]["secrets"] += 1
-        async for item in Store(service.internal_handle(SANDBOX_PREFIX)).items(prefix):
-            usage[item.key.partition("/")[0]]["sandboxes"] += 1
-        async for item in Store(service.handle()).items(TENANT_PREFIX_ROOT + prefix):
-            usage[item.key.split("/")[1]]["store"] += len(item.key.encode()) + len(item.value)
+        async for name, keys, size in self._measure(RESERVED_PREFIX + WORK_PREFIX, prefix):
+            usage[name]["jobs"] = size - keys * len(RESERVED_PREFIX)
+        async for name, keys, _ in self._measure(RESERVED_PREFIX + secret_store.RECORD_PREFIX, prefix):
+            usage[name]["secrets"] = keys
+        async for name, keys, _ in self._measure(RESERVED_PREFIX + SANDBOX_PREFIX, prefix):
+            usage[name]["sandboxes"] = keys
+        async for name, _, size in self._measure(TENANT_PREFIX_ROOT, prefix):
+            usage[name]["store"] = size
         async for item in Store(service.internal_handle(_USAGE_RECORD_PREFIX)).items(prefix):
             name, (digits, _, key) = item.key.partition("/")[0], item.value.partition(b" ")
             if digits.isdigit() and not key.startswith(tenant_prefix(name).encode()):
                 usage[name]["store"] += int(digits)
         return usage
+
+    async def _measure(self, root: str, prefix: str) -> AsyncIterator[tuple[str, int, int]]:
+        """Yield the accounts with keys below `root + prefix`, each with the result of `Engine.measure`."""
+        after = ""
+        while items := (await self._store.page(root + prefix, after, 1, values=False))[0]:
+            name, slash, _ = items[0].key.removeprefix(root).partition("/")
+            after = f"{root}{name}0" if slash else items[0].key  # "0" follows the slash
+            if slash:
+                yield name, *await self._store.measure(f"{root}{name}/")
 
     async def purge(self, *, id: str, context: Any) -> None:  # noqa: A002 - the schema's name
         self._require_operator()
@@ -227,5 +237,5 @@ class AccountsServer(Accounts_Server):
 
 async def _delete_all_keys(store: Store) -> None:
     # List again until nothing is left: running work may write a result meanwhile.
-    while page := (await store.capability.list(prefix="", limit=MAX_TRANSACTION_KEYS)).items:
+    while page := (await store.capability.list(prefix="", limit=MAX_TRANSACTION_KEYS, keys_only=True)).items:
         await store.delete(*(item.key for item in page))

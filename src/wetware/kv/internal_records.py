@@ -55,6 +55,10 @@ class InternalRecords(Store):
         found, _ = await self._engine().get([RESERVED_PREFIX + key for key in keys])
         return _without_prefix(found)
 
+    async def revision(self) -> int:
+        """See `Store.revision`."""
+        return (await self._engine().get(()))[1]
+
     async def commit(
         self,
         *,

@@ -10,6 +10,7 @@
     actor/ACCOUNT/CLASS/held/HASH           `Receipt`, and the last run of a turn that has changed a key
     actor/ACCOUNT/CLASS/lock/KEY            a former owner still runs a turn; it ends with that node's lease
     actor-mail/ACCOUNT/ID                   `Message`, and the arguments
+    actor-calendar                          when the messages are due, if there are many: `calendar.py`
 
 Invariants:
 

@@ -52,19 +52,21 @@ class AccountRecords:
         return {item.key[_PREFIX_LENGTH:]: item for item in found}, revision
 
     async def page(
-        self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS
+        self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS, *, values: bool = True
     ) -> tuple[dict[str, Item], bool]:
-        """Return records in the order of their keys, and whether more follow."""
+        """Return records in the order of their keys, and whether more follow. See `Engine.page`."""
         start = after and RESERVED_PREFIX + after
-        found, more, _ = await self._service.engine().page(RESERVED_PREFIX + prefix, start, limit)
+        found, more, _ = await self._service.engine().page(
+            RESERVED_PREFIX + prefix, start, limit, values=values
+        )
         return {item.key[_PREFIX_LENGTH:]: item for item in found}, more
 
-    async def pages(self, prefix: str) -> AsyncIterator[dict[str, Item]]:
+    async def pages(self, prefix: str, *, values: bool = True) -> AsyncIterator[dict[str, Item]]:
         """Yield all records with a prefix, in pages that are not empty."""
         after = ""
         more = True
         while more:
-            items, more = await self.page(prefix, after)
+            items, more = await self.page(prefix, after, values=values)
             if items:
                 after = next(reversed(items))
                 yield items

@@ -38,7 +38,7 @@ async def class_names(records: AccountRecords) -> list[str]:
     prefix = account_prefix(records.account)
     names: list[str] = []
     after = ""
-    while items := (await records.page(prefix, after, 1))[0]:
+    while items := (await records.page(prefix, after, 1, values=False))[0]:
         names.append(next(iter(items)).removeprefix(prefix).partition("/")[0])
         after = f"{prefix}{names[-1]}/\U0010ffff"  # skips the other records of this class
     return names
@@ -85,7 +85,7 @@ class ClassData:
             return
         expect = {keys.record: version}
         is_mine = True
-        async for items in self._records.pages(keys.prefix):
+        async for items in self._records.pages(keys.prefix, values=False):
             is_mine = is_mine and await self._records.delete(
                 [key for key in items if key != keys.record], expect
             )

@@ -91,7 +91,9 @@ class Hosts:
         self._lease = lease
         self._clock = ClockWatch() if lease is None else lease.clock
         self._store = InternalRecords(service)
-        self.postman = Postman(self._store, self.classes, self._trusted_time, self.release)
+        self.postman = Postman(
+            self._store.with_space(Space.FINISH), self.classes, self._trusted_time, self.release
+        )
         self._spent: dict[str, SpentReceipts] = {}  # by account
         self._pools: dict[ProcessPool, str] = {}  # each with its account
         self._duties: asyncio.Task[None] | None = None

@@ -1,6 +1,6 @@
 """Delivers messages and alarms to the keys that this node owns.
 
-It follows the messages of all classes with one watch, and keeps their headers in `core/inbox.py`. A delivery
+It gets the messages of all classes from `mail_follower.py`, and keeps them in `core/inbox.py`. A delivery
 is a turn whose claim is the message's record, so a message that was cancelled, replaced or delivered
 elsewhere cannot commit. Only a failure of the method counts as an attempt: a full store or a lost node merely
 delays it.
@@ -18,19 +18,19 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from wetware.durable_actors.core.inbox import Inbox, Letter
-from wetware.durable_actors.core.records import MAIL_PREFIX, Message, digest_of, split
+from wetware.durable_actors.core.records import digest_of
 from wetware.durable_actors.core.turn import MAX_RETRY_SECONDS, Origin, Request
-from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.durable_actors.node.mail_follower import MailFollower
+from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.core.transaction import CompactedError
 from wetware.work.core.call_keys import WorkClaim
-from wetware.work.pacing import Pacer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from wetware.durable_actors.core.records import ClassKeys
     from wetware.durable_actors.node.class_host import ClassHost
-    from wetware.kv.client import Store
+    from wetware.kv.internal_records import InternalRecords
 
 __all__ = ["Postman"]
 
@@ -60,7 +60,7 @@ class Postman:
 
     def __init__(
         self,
-        store: Store,
+        store: InternalRecords,
         hosts: Mapping[tuple[str, str], ClassHost],
         clock: Callable[[], float | None],
         release: Callable[[str, Sequence[str]], None],
@@ -72,7 +72,7 @@ class Postman:
         self._release = release
         self._receivers: dict[str, tuple[str, str]] = {}  # by record
         self._latest_time = 0.0
-        self._is_current = False
+        self._follower: MailFollower | None = None
         self._wakeup = asyncio.Event()
         self._deliveries: set[asyncio.Task[None]] = set()
         self._delivering = Counter[tuple[str, str]]()
@@ -107,35 +107,20 @@ class Postman:
     # --- following the store
     async def _follow(self) -> None:
         while True:
+            self.inboxes = {}
+            self._receivers = {}
+            self._follower = MailFollower(self._store, self._clock, self._apply, self._wakeup.set)
             try:
-                await self._load_and_watch()
+                await self._follower.run()
             except BrokenError, ClosedError, CompactedError:
                 await asyncio.sleep(RETRY_SECONDS)
 
-    async def _load_and_watch(self) -> None:
-        self._is_current = False
-        self.inboxes = {}
-        self._receivers = {}
-        pacer = Pacer()
-        since = newest = await self._store.revision()
-        async for item in self._store.items(MAIL_PREFIX):
-            await pacer.before(item.value, item.version)
-            self._apply(item.key, item.value, item.version)
-            newest = max(newest, item.version)
-        while True:
-            # A later page can have a message whose predecessor was written after an earlier page was read.
-            self._is_current = since >= newest
-            self._wakeup.set()
-            events, since = await self._store.changes(MAIL_PREFIX, since)
-            for record, value, version in events:
-                self._apply(record, value, version)
-
-    def _apply(self, record: str, value: bytes | None, version: int) -> None:
+    def _apply(self, record: str, letter: Letter | None) -> None:
         now = self._now() or 0.0
         former = self._receivers.pop(record, None)
-        if value is not None and (message := _readable_message(record, value)) is not None:
-            receiver = self._receivers[record] = record.split("/")[1], message.name
-            self.inboxes.setdefault(receiver, Inbox()).put(Letter(record, version, message), now)
+        if letter is not None:
+            receiver = self._receivers[record] = record.split("/")[1], letter.message.name
+            self.inboxes.setdefault(receiver, Inbox()).put(letter, now)
         if former is not None and former != self._receivers.get(record):
             self.inboxes[former].remove(record, now)
             if not self.inboxes[former] and not self._delivering[former]:
@@ -148,7 +133,7 @@ class Postman:
             now = self._now()
             # Nothing reports that the clock can be trusted again.
             delay = RETRY_SECONDS if now is None and self.inboxes else _MAX_SLEEP_SECONDS
-            if now is not None and self._is_current:
+            if now is not None and self._follower is not None and self._follower.is_current:
                 delay = min(self._start_deliveries(now) - now, delay)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(delay):
@@ -202,14 +187,6 @@ class Postman:
         if now >= self._warnings.get(keys, -math.inf) + MAX_RETRY_SECONDS:
             self._warnings[keys] = now
             _log.warning("messages to %s of the account %s have to wait: %s", keys.name, keys.account, cause)
-
-
-def _readable_message(record: str, content: bytes) -> Message | None:
-    try:
-        return split(Message, content)[0]
-    except LocalError as error:
-        _log.warning("this node cannot deliver the message %s: %s", record, error)
-        return None
 
 
 def _request_for(letter: Letter, content: bytes, revision: int) -> Request:

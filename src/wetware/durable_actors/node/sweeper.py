@@ -30,7 +30,7 @@ __all__ = ["sweep_events", "sweep_held_receipts", "sweep_locks", "sweep_receipts
 async def sweep_receipts(records: AccountRecords, keys: ClassKeys, now: float) -> None:
     """Delete the receipts whose time has passed."""
     end = f"{keys.receipts}{max(int(now) - RECEIPT_SECONDS, 0):020}"
-    async for items in records.pages(keys.receipts):
+    async for items in records.pages(keys.receipts, values=False):
         expired = [key for key in items if key < end]
         found = (await records.get([keys.record]))[0].get(keys.record) if expired else None
         # A new version of the class's record would stop a purge halfway.
@@ -78,7 +78,7 @@ async def sweep_events(records: AccountRecords, keys: ClassKeys) -> None:
             first = keys.event(key, split(Head, found[keys.head(key)].value)[0].first)
             # After a purge, the same numbers belong to new events.
             same_class = {keys.record: found[keys.record].version}
-            async for events in records.pages(keys.events(key)):
+            async for events in records.pages(keys.events(key), values=False):
                 if not await records.delete([each for each in events if each < first], same_class):
                     return
                 if max(events) >= first:
