@@ -1,13 +1,13 @@
 """The store in PostgreSQL: commits against the other engines, several nodes, and a large store.
 
 Every server is local, has one member, and syncs to the same disk. `commits` and `nodes` call the engines
-directly, in alternating rounds; a commit compares one key, and writes it with 1 KB. `nodes` needs a C compiler,
-with which it adds 5 ms to each of the server's syncs.
+directly, in alternating rounds; a commit compares one key, and writes it with 1 KB. `nodes` needs a C
+compiler, with which it adds 5 ms to each of the server's syncs.
 
-`large` compares a node on a small store with one on a store of --gigabytes (10, or 0.2 with --quick). For each
-gigabyte, SQL copies real records: half a million actors' states, and later 100,000 finished jobs and as many
-alarms. Each call goes to another stored actor. PostgreSQL has its default 128 MB of buffers, and the system
-caches what fits into its memory.
+`large` compares a node on a small store with one on a store of --gigabytes (10, or 0.2 with --quick). For
+each gigabyte, SQL copies real records: half a million actors' states, and later 100,000 finished jobs and as
+many alarms. Each call goes to another stored actor. PostgreSQL has its default 128 MB of buffers, and the
+system caches what fits into its memory.
 """
 
 import argparse
@@ -70,12 +70,12 @@ async def commit_rate(engines, callers):
 
     async def call(number):
         engine, key, version = engines[number % len(engines)], f"{tag}/{number}", 0
-        for count in itertools.count(1):
+        count = 0
+        while not count or time.monotonic() < started + ROUND_SECONDS:
             done = await engine.commit(Transaction({key: version}, {key: VALUE}))
             assert done
-            version = done.revision
-            if time.monotonic() >= started + ROUND_SECONDS:
-                return count
+            version, count = done.revision, count + 1
+        return count
 
     return sum(await asyncio.gather(*map(call, range(callers)))) / (time.monotonic() - started)
 
@@ -98,7 +98,13 @@ async def etcd_engine(folder):
     client, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
     process = await asyncio.create_subprocess_exec(
         *(BINARY, "--data-dir", folder, "--listen-client-urls", client, "--advertise-client-urls", client),
-        *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, f"--initial-cluster=default={peer}"),
+        *(
+            "--listen-peer-urls",
+            peer,
+            "--initial-advertise-peer-urls",
+            peer,
+            f"--initial-cluster=default={peer}",
+        ),
         stderr=subprocess.DEVNULL,
     )
     engine = EtcdEngine(EtcdAddress.parse(client.replace("http", "etcd")), "bench")
@@ -180,7 +186,9 @@ class Site:
     async def running(self):
         with contextlib.closing(Fleet(self._folder)) as fleet:
             words = "--listen", "127.0.0.1:0", "--no-multicast", "--data", str(self._folder / "node")
-            node = await asyncio.to_thread(fleet.start, *words, "--store", self._server.address(self._database))
+            node = await asyncio.to_thread(
+                fleet.start, *words, "--store", self._server.address(self._database)
+            )
             self.pid = node.process.pid
             login = {"runtime": RuntimeDirectory(self._folder / "run"), "key": self._key}
             async with connect([node.address], **login) as self._client:
@@ -277,7 +285,9 @@ async def large(report, server, rounds, gigabytes):
         size = sites["large"].copy_actors(keys, calls)
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         on_disk = int(sites["large"].sql("select pg_total_relation_size('wetware_ww.items')"))
-        note = f"{keys:,} keys, {on_disk / 1e9:.3g} GB on disk; the machine has {memory / 1e9:.0f} GB of memory"
+        note = (
+            f"{keys:,} keys, {on_disk / 1e9:.3g} GB on disk; the machine has {memory / 1e9:.0f} GB of memory"
+        )
         report.add("the large store", size / 1e9, "GB", note)
         async with sites["small"].running(), sites["large"].running():
             ways = {size: site.call_costs for size, site in sites.items()}

@@ -6,6 +6,7 @@ import json
 import random
 import shutil
 import subprocess
+import urllib.request
 from hashlib import sha256
 from importlib import resources
 
@@ -16,7 +17,7 @@ from postgres_server import NEEDS_POSTGRES, PASSWORD, PGBOUNCER, USER, postgres_
 from waiting import until
 
 from wetware import Node
-from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
+from wetware.errors import BrokenError, LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv import CompactedError, Item, Store
 from wetware.kv.core.keyspace import Keyspace
 from wetware.kv.core.transaction import Lease, Space, Transaction
@@ -208,13 +209,23 @@ async def test_restore_does_not_replace_a_write_that_follows_its_check(postgres)
     assert [item.key for item in await listed(postgres, "")] == ["late"]
 
 
+async def test_prefix_that_was_quiet_before_a_restore_shows_the_restored_items(postgres):
+    assert await listed(postgres, "k", since=1) == []
+    target = postgres.restore_target()
+    await target.start(lambda: asyncio.sleep(0))
+    await target.add([Item("k", b"", 2, 2)])
+    await target.commit(10)
+    assert await listed(postgres, "k", since=1) == [Item("k", b"", 2, 2)]
+    assert await postgres.size() == (1, None, 1)
+
+
 # --- setting up
 def test_schema_does_not_change_without_its_version():
     from wetware.kv.postgres.setup import SCHEMA_VERSION
 
     lines = resources.files("wetware.kv.postgres").joinpath("schema.sql").read_text().splitlines()
     code = " ".join(word for line in lines for word in line.partition("--")[0].split())
-    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "DIGEST")
+    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "3b4762482881")
 
 
 async def test_nodes_create_one_schema_for_each_namespace_together(postgres_address):
@@ -264,14 +275,14 @@ async def test_variables_and_tls_settings_of_libpq_apply(monkeypatch, tmp_path):
             monkeypatch.setenv(f"PG{name}", str(value))
         async with Node(store="postgres://") as node:
             await node.store.put("a", "1")
-            used = "select bool_and(ssl) from pg_stat_ssl join pg_stat_activity using (pid) where usename = 'ada'"
-            assert server.sql(used) == "t"
+            sessions = "pg_stat_ssl join pg_stat_activity using (pid) where usename = 'ada'"
+            assert server.sql(f"select bool_and(ssl) from {sessions}") == "t"
         for query, message in (
             (f"sslrootcert={tmp_path}/other.pem", "certificate"),
             ("password=a0b", "password"),
         ):
             async with Node(store=f"postgres://?{query}") as node:
-                with pytest.raises(LocalError, match=f"cannot use PostgreSQL .*{message}") as raised:
+                with pytest.raises(WetwareError, match=f"cannot use PostgreSQL .*{message}") as raised:
                     await node.store.get("a")
                 assert "a0b" not in str(raised.value)
 
@@ -288,7 +299,9 @@ async def test_transaction_pooler_works_also_through_a_restart_of_the_server():
             "pool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\nserver_login_retry = 1\n"
         )
         log = stack.enter_context((server.folder / "pool.log").open("w"))
-        pooler = subprocess.Popen([PGBOUNCER, "pool.ini"], cwd=server.folder, user=USER, stderr=log)
+        pooler = await asyncio.to_thread(
+            subprocess.Popen, [PGBOUNCER, "pool.ini"], cwd=server.folder, user=USER, stderr=log
+        )
         stack.callback(stack.enter_context(pooler).kill)
         await until(lambda: "process up" in (server.folder / "pool.log").read_text())
         address = server.address(database, port)
@@ -305,16 +318,18 @@ async def test_transaction_pooler_works_also_through_a_restart_of_the_server():
 
 # --- operating
 def test_cluster_reports_its_store_and_never_the_password(fleet, postgres_server, postgres_address):
-    dead = reserve_port()
+    dead, port = reserve_port(), reserve_port()
     address = postgres_server.address(postgres_address.rpartition("/")[2], dead, postgres_server.port)
     fleet.patch("from wetware.kv.postgres import engine, status\nstatus.PROBE_TIMEOUT_SECONDS = 60")
     fleet.patch("from wetware.kv.postgres import engine\nengine.REPORT_TIMEOUT_SECONDS = 60")
-    node = fleet.start(env={"WW_START_STORE": f"{address}?quota=1GiB"})
+    node = fleet.start(f"--metrics=127.0.0.1:{port}", env={"WW_START_STORE": f"{address}?quota=1GiB"})
     fleet.ww("kv", "put", "colour", "blue", code=0)
-    commands = "kv status", "doctor", "metrics", "ls --json", "kv recover", "kv remove anna"
+    commands = "kv status", "doctor", "ls --json", "kv recover", "kv remove anna"
     shown = {
         each: (done := fleet.ww(*each.split())).stdout.decode() + done.stderr.decode() for each in commands
     }
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as response:
+        shown["metrics"] = response.read().decode()
     words = {each: " ".join(text.split()) for each, text in shown.items()}
     assert "the store is in PostgreSQL" in words["kv status"]
     assert f"127.0.0.1:{dead} standby no 127.0.0.1:{postgres_server.port} primary yes" in words["kv status"]

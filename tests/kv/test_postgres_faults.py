@@ -31,7 +31,7 @@ def another():
 
 
 @pytest.fixture
-async def connect(another):  # noqa: ARG001 - the engines close before the servers
+async def connect(another):  # the engines close before the servers
     async with contextlib.AsyncExitStack() as stack:
         yield lambda address: stack.enter_async_context(postgres_engine(address))
 
@@ -254,7 +254,7 @@ async def test_history_is_linearizable_through_a_full_disk(another, connect, mon
             server.sql(f"alter database {database} set default_tablespace = small")
         else:
             server.crash()
-            subprocess.run(["mv", server.folder / "data/pg_wal", disk], check=True)
+            await asyncio.to_thread(subprocess.check_call, ["mv", server.folder / "data/pg_wal", disk])
             (server.folder / "data/pg_wal").symlink_to(disk / "pg_wal")
             server.start()
         engines = [await connect(server.address(database)) for _ in range(3)]
@@ -334,7 +334,7 @@ async def test_tokens_rise_and_watches_fail_each_time_the_server_goes_back(anoth
         watch = asyncio.create_task(retried(lambda at=token: engine.events("quiet", at)))
         await asyncio.to_thread(server.crash)
         shutil.rmtree(server.folder / "data")
-        subprocess.run(["cp", "-a", backup.folder / "data", server.folder], check=True)
+        await asyncio.to_thread(subprocess.check_call, ["cp", "-a", backup.folder / "data", server.folder])
         await asyncio.to_thread(server.start)
         with pytest.raises(CompactedError):
             await watch

@@ -3,6 +3,9 @@
 The nodes that a test starts share one new database. Tests of replicas, or of separate stores, cannot pass.
 """
 
+from functools import partial
+
+import node_fleet
 import pytest
 from postgres_server import postgres_servers
 
@@ -12,6 +15,7 @@ _SERVER = pytest.StashKey()
 _PATCH = pytest.StashKey()
 _DATABASES = pytest.StashKey()
 _INIT = ClusterStore.__init__
+_ENVIRONMENT = node_fleet.environment
 
 
 @pytest.hookimpl(wrapper=True)
@@ -33,7 +37,7 @@ def pytest_runtest_protocol(item, nextitem):
         _INIT(self, data, blobs, address or default, *rest)
 
     patch.setattr(ClusterStore, "__init__", init)
-    patch.setenv("WW_START_STORE", default)
+    patch.setattr(node_fleet, "environment", partial(_ENVIRONMENT, WW_START_STORE=default))
     result = yield
     while databases and (nextitem is None or nextitem.path != item.path):
         server.sql(f"drop database {databases.pop()} with (force)")

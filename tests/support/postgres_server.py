@@ -7,6 +7,7 @@ import os
 import secrets
 import shutil
 import signal
+import stat
 import subprocess
 import tempfile
 import time
@@ -107,7 +108,10 @@ class PostgresServer:
 @contextlib.contextmanager
 def postgres_servers():
     """Yield a function that returns another `PostgresServer`, which has no files yet. All end afterwards."""
-    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+    base = Path(tempfile.gettempdir())
+    if USER and not all(each.stat().st_mode & stat.S_IXOTH for each in (base, *base.parents)):
+        base = Path("/tmp")
+    with tempfile.TemporaryDirectory(dir=base) as folder, contextlib.ExitStack() as stack:
         Path(folder).chmod(0o755)
 
         def another():

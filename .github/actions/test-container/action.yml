@@ -15,7 +15,7 @@ runs:
     - shell: bash
       run: >-
         apt-get update && apt-get install -y --no-install-recommends
-        chromium etcd-server iproute2 nftables nginx postgresql redis-server $PACKAGES
+        chromium etcd-server iproute2 nftables nginx pgbouncer postgresql redis-server $PACKAGES
       env:
         PACKAGES: ${{ inputs.packages }}
     - uses: ./.github/actions/toolchains

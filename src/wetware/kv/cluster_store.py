@@ -16,7 +16,7 @@ import asyncio
 import contextlib
 import logging
 from time import perf_counter
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from wetware.base.versions import describe_outdated
 from wetware.errors import (
@@ -579,8 +579,7 @@ class ClusterStore:
         self, transaction: Transaction, records: str, limits: Mapping[str, int]
     ) -> Committed | Excess:
         """See `CountingEngine.commit_within`."""
-        engine, started = self.external, perf_counter()
-        assert isinstance(engine, CountingEngine), "the caller has checked `keeps_usage`"
+        engine, started = cast("CountingEngine", self.external), perf_counter()  # see `keeps_usage`
         outcome = await self._write(lambda _: engine.commit_within(transaction, records, limits))
         self.service.write_seconds.observe(perf_counter() - started)
         return outcome

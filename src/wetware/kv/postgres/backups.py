@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, Self
 from wetware.errors import LimitError, RemoteError
 from wetware.kv.core.transaction import MAX_PAGE_ITEMS
 from wetware.kv.postgres.connection import Connection
-from wetware.kv.postgres.keys import encode_key, items_of, key_range
+from wetware.kv.postgres.keys import Found, encode_key, key_range
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -57,11 +57,11 @@ class Snapshot:
     async def __anext__(self) -> Sequence[Item]:
         if not self._close.alive:
             raise StopAsyncIteration
-        row = await self._connection.row(
-            "select * from @.page($1, $2, $3, 0, true)", *key_range("", self._after), MAX_PAGE_ITEMS
+        rows = await self._connection.rows(
+            "select * from @.page($1, $2, $3, 0, 0, true)", *key_range("", self._after), MAX_PAGE_ITEMS
         )
-        items = items_of(row)
-        if row["is_cut"]:
+        items, is_cut, _, _ = Found.of(rows)
+        if is_cut:
             self._after = items[-1].key
         else:
             self._close()

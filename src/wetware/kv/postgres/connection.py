@@ -19,6 +19,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 import asyncpg
+from asyncpg.connect_utils import SessionAttribute
 
 from wetware.base.uninterrupted import shield
 from wetware.errors import (
@@ -106,7 +107,7 @@ class Database:
             host=endpoint.host or None,
             port=endpoint.port if endpoint.host else None,
             timeout=self.address.connect_seconds,
-            target_session_attrs="any",
+            target_session_attrs=SessionAttribute.any,
             statement_cache_size=0,
         )
 
@@ -176,9 +177,9 @@ class Connection:
     def close(self) -> asyncio.Task[list[asyncpg.Record]] | None:
         """Close the connection for good. Return the task of its last statement, which ends soon."""
         self._database.connections.discard(self)
-        if self._open is not None and not self._open.is_closed():
+        if self._open is not None:
             self._open.terminate()
-        elif self._task is not None:
+        elif self._task is not None:  # it is still connecting
             self._task.cancel()
         return self._task
 
@@ -226,6 +227,7 @@ class Connection:
             raise BrokenError("the connection to PostgreSQL was lost: try again")
         if asked_at < self._failed_at:  # otherwise each waiting request would add its own timeout
             raise UnreachableError(self._failure)
+        self._open = None
         try:
             self._open, self.is_pooled = await database.connect()
         except UnreachableError as error:

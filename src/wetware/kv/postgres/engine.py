@@ -21,7 +21,7 @@ from wetware.kv.external import StoreSize
 from wetware.kv.postgres.backups import PostgresRestore, Snapshot
 from wetware.kv.postgres.batches import Batches
 from wetware.kv.postgres.connection import Connection, Database
-from wetware.kv.postgres.keys import MAX_NUMBER, encode_key, items_of, key_range
+from wetware.kv.postgres.keys import MAX_NUMBER, Found, encode_key, key_range
 from wetware.kv.postgres.leases import Leases
 from wetware.kv.postgres.setup import MAX_READ_BYTES
 from wetware.kv.postgres.status import probe_servers, setting_problems
@@ -44,8 +44,9 @@ MAX_HISTORY_BYTES: Final = 256 << 20
 TRIM_INTERVAL_SECONDS: Final = 5.0
 REPORT_TIMEOUT_SECONDS: Final = 2.0
 MAX_QUIET_PREFIXES: Final = 256
-_GET: Final = "select @.settle(revision) settled, * from @.get($1)"
-_PAGE: Final = "select @.settle(revision) settled, * from @.page($1, $2, $3, $4, $5)"
+_SETTLED: Final = "select *, @.settle(case when key is null then version end) from"
+_GET: Final = f"{_SETTLED} @.get($1)"
+_PAGE: Final = f"{_SETTLED} @.page($1, $2, $3, $4, $5, $6)"
 _IDENTITY: Final = """select concat_ws(' ', name, '@.gate'::regclass::oid,
     (select oid from pg_database where datname = current_database()),
     (select system_identifier from pg_control_system())) from @.store where @.durable() >= 0"""
@@ -96,11 +97,12 @@ class PostgresEngine:
         return found
 
     async def _read_batch(self, requests: Sequence[Sequence[str]]) -> list[tuple[list[Item], int] | None]:
-        row = await self._reader.row(_GET, list({encode_key(key) for keys in requests for key in keys}))
-        if row["is_cut"]:
+        wanted = list({encode_key(key) for keys in requests for key in keys})
+        items, is_cut, revision, _ = Found.of(await self._reader.rows(_GET, wanted))
+        if is_cut:
             return [None] * len(requests)
-        found = {item.key: item for item in items_of(row)}
-        return [([found[key] for key in keys if key in found], row["revision"]) for keys in requests]
+        found = {item.key: item for item in items}
+        return [([found[key] for key in keys if key in found], revision) for keys in requests]
 
     async def page(
         self, prefix: str, after: str, limit: int, since: int = 0, *, values: bool = True
@@ -108,20 +110,20 @@ class PostgresEngine:
         """See `Engine.page`."""
         # A caller who polls a quiet prefix keeps its old revision, which the changes soon cease to cover.
         low, high = self._quiet.get(prefix, (0, 0))
-        newest = min(high if low <= since <= high else since, MAX_NUMBER)
+        since, quiet = min(since, MAX_NUMBER), high if low <= since <= high else 0
         (first, stop), revision = key_range(prefix, after), None
         while True:
-            row = await self._lister.row(_PAGE, first, stop, limit, newest, values)
-            revision = row["revision"] if revision is None else revision
-            if row["keys"] or row["resume"] is None:
+            found = Found.of(await self._lister.rows(_PAGE, first, stop, limit, since, quiet, values))
+            revision = found.revision if revision is None else revision
+            if found.items or found.resume is None:
                 break
-            first = row["resume"] + b"\0"
-        if since and not after and not row["keys"]:
+            first = found.resume + b"\0"
+        if since and not after and not found.items:
             self._quiet.pop(prefix, None)
             self._quiet[prefix] = since, revision
             if len(self._quiet) > MAX_QUIET_PREFIXES:
                 del self._quiet[next(iter(self._quiet))]
-        return items_of(row), row["is_cut"] or row["resume"] is not None, revision
+        return found.items, found.is_cut or found.resume is not None, revision
 
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""

@@ -1,15 +1,17 @@
-"""Converts between the store's keys and items, and the arrays of `schema.sql`."""
+"""Converts between the store's keys and items, and the rows of `schema.sql`."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 from wetware.kv.core.transaction import Item
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     import asyncpg
 
-__all__ = ["MAX_NUMBER", "decode_key", "encode_key", "items_of", "key_range"]
+__all__ = ["MAX_NUMBER", "Found", "decode_key", "encode_key", "key_range"]
 
 MAX_NUMBER: Final = (1 << 63) - 1
 """The largest `bigint`. Callers can send larger versions and leases, which no store ever has."""
@@ -31,9 +33,26 @@ def key_range(prefix: str, after: str = "") -> tuple[bytes, bytes]:
     return max(start, encode_key(after) + b"\0"), start + b"\xff"
 
 
-def items_of(row: asyncpg.Record) -> list[Item]:
-    """Return the items in a result of the functions `get` and `page`."""
-    if row["keys"] is None:
-        return []
-    keys = map(decode_key, row["keys"])
-    return list(map(Item, keys, row["vals"], row["versions"], row["creations"], row["leases"], strict=True))
+class Found(NamedTuple):
+    """A result of the functions `get` and `page`.
+
+    Attributes:
+        items: the items that have fitted into the result.
+        is_cut: whether others have not.
+        revision: the revision that the result shows.
+        resume: the last visited key, if the search has ended early.
+    """
+
+    items: list[Item]
+    is_cut: bool
+    revision: int
+    resume: bytes | None
+
+    @classmethod
+    def of(cls, rows: Sequence[asyncpg.Record]) -> Self:
+        """Parse the rows, which may have further columns."""
+        header, *rest = rows
+        items = [
+            Item(decode_key(row[0]), row[1], row[2], row[3], row[4]) for row in rest if row[1] is not None
+        ]
+        return cls(items, len(items) < len(rest), header[2], header[1])

@@ -96,7 +96,7 @@ end $$;
 
 -- Makes the caller's commit wait until a revision is durable. That commit must be the one that ends the
 -- statement: inside a procedure, statement_timeout would end the wait for the standby, and report success.
-create function @.settle(wanted bigint) returns bigint language plpgsql {PLANS} as $$
+create function @.settle(wanted bigint) returns bigint language plpgsql strict {PLANS} as $$
 declare durable bigint := (select max(revision) from @.synced);
 begin
     if wanted > durable then
@@ -312,48 +312,39 @@ begin
     return true;
 end $$;
 
--- --- reads. The functions are stable, so each sees one moment. The caller settles the revision that they return.
+-- --- reads. The functions are stable, so each sees one moment.
 
--- The items of some keys, in order: at least one, and no more than fit the budget.
-create function @.read(wanted bytea[], with_values boolean, budget bigint, out keys bytea[], out vals bytea[],
-    out versions bigint[], out creations bigint[], out leases bigint[], out is_cut boolean)
-language plpgsql stable as $$
+-- The result of `get` and `page` is a header without a key, and then the items. The header's version is the
+-- revision, which the caller settles. An item that does not fit into the result has no value.
+create type @.found as (key bytea, value bytea, version bigint, created bigint, lease bigint);
+
+create function @.read(wanted bytea[], with_values boolean, most int, budget bigint) returns setof @.found
+language sql stable as $$
+    select key, case when row_number() over w = 1 or row_number() over w <= most
+            and sum(length(value)) over w <= budget then value end, version, created, lease
+        from unnest(wanted) with ordinality k (wanted_key, place), lateral (
+            select key, case when with_values then value else '' end as value, version, created, lease
+            from @.items where key = wanted_key offset 0) i
+        window w as (order by place rows unbounded preceding) $$;
+
+create function @.get(wanted bytea[]) returns setof @.found language plpgsql stable {PLANS} as $$
+declare durable bigint := @.durable(); needed bigint; most int := cardinality(wanted);
 begin
-    select array_agg(key) filter (where fits), array_agg(value) filter (where fits),
-            array_agg(version) filter (where fits), array_agg(created) filter (where fits),
-            array_agg(lease) filter (where fits), not coalesce(bool_and(fits), true)
-        into keys, vals, versions, creations, leases, is_cut
-        from (select i.*, sum(length(value)) over w <= budget or row_number() over w = 1 fits
-            from unnest(wanted) with ordinality k (key, place), lateral (
-                select key, case when with_values then value else '' end as value, version, created, lease
-                from @.items where key = k.key offset 0) i
-            window w as (order by place rows unbounded preceding)) found;
+    select max(revision) into needed from (select * from @.changes where revision > durable offset 0) c
+        having bool_or(key = any(wanted));
+    return next (null::bytea, null::bytea, coalesce(needed, durable), null::bigint, null::bigint);
+    return query select * from @.read(wanted, true, most, {MAX_READ_BYTES});
 end $$;
 
-create function @.get(wanted bytea[], out revision bigint, out keys bytea[], out vals bytea[],
-    out versions bigint[], out creations bigint[], out leases bigint[], out is_cut boolean)
-language plpgsql stable {PLANS} as $$
-declare durable bigint := @.durable();
+-- The items from `first` to before `stop` with versions above `since`. If the search has ended early, the
+-- header's value is the last key that it has visited. The caller has found no such item at the revision `quiet`.
+create function @.page(first bytea, stop bytea, most int, since bigint, quiet bigint, with_values boolean)
+returns setof @.found language plpgsql stable {PLANS} as $$
+declare durable bigint := @.durable(); needed bigint; chosen bytea[]; changed bigint; resume bytea;
 begin
-    select max(c.revision) into revision
-        from (select * from @.changes c where c.revision > durable offset 0) c
-        having bool_or(c.key = any(wanted));
-    revision := coalesce(revision, durable);
-    select * into keys, vals, versions, creations, leases, is_cut from @.read(wanted, true, {MAX_READ_BYTES});
-end $$;
-
--- The items from `first` to before `stop` with versions above `since`. If the search has ended early,
--- `resume` is the last key that it has visited.
-create function @.page(first bytea, stop bytea, most int, since bigint, with_values boolean,
-    out revision bigint, out keys bytea[], out vals bytea[], out versions bigint[], out creations bigint[],
-    out leases bigint[], out is_cut boolean, out resume bytea)
-language plpgsql stable {PLANS} as $$
-declare durable bigint := @.durable(); chosen bytea[]; changed bigint;
-begin
-    select max(c.revision) into revision
-        from (select * from @.changes c where c.revision > durable offset 0) c
-        having bool_or(c.key >= first and c.key < stop);
-    revision := coalesce(revision, durable);
+    select max(revision) into needed from (select * from @.changes where revision > durable offset 0) c
+        having bool_or(key >= first and key < stop);
+    if quiet >= (select entered from @.server) then since := quiet; end if; -- else the store may have gone back
     if since > 0 then -- null if the changes do not reach back that far
         changed := (select t.changes from @.totals t order by t.revision desc limit 1)
             - (select t.changes from @.totals t where t.revision <= since order by t.revision desc limit 1);
@@ -376,9 +367,8 @@ begin
                 order by key offset {STEP} - 1 limit 1;
         end if;
     end if;
-    select * into keys, vals, versions, creations, leases, is_cut
-        from @.read(chosen[1 : most], with_values, {MAX_TRANSACTION_BYTES});
-    is_cut := is_cut or cardinality(chosen) > most;
+    return next (null::bytea, resume, coalesce(needed, durable), null::bigint, null::bigint);
+    return query select * from @.read(chosen, with_values, most, {MAX_TRANSACTION_BYTES});
 end $$;
 
 create function @.measure(first bytea, stop bytea, out keys bigint, out bytes bigint, out resume bytea)

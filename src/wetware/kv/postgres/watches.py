@@ -31,8 +31,10 @@ __all__ = ["Watches"]
 
 POLL_SECONDS: Final = 1.0
 POOLED_POLL_SECONDS: Final = 0.05
-FEED_PAUSE_SECONDS: Final = 0.003
+FEED_PAUSE_SECONDS: Final = 0.002
 """The least time between two reads of the feed, so that a busy store is read in larger steps."""
+IDLE_FEED_PAUSE_SECONDS: Final = 0.01
+"""The same after a read that has woken no watch. Otherwise every write would cost each node a read."""
 _SKIP_KEY: Final = b"\xff"
 _UNKNOWN: Final = -1
 
@@ -47,6 +49,7 @@ class Watches:
         self._connection = Connection(database, self._bell.set)
         self._sleeping: dict[bytes, set[asyncio.Future[int]]] = {}  # by prefix
         self._fed = _UNKNOWN
+        self._is_in_demand = False
         self._written = self._announced = _UNKNOWN
 
     def on_write(self, revision: int) -> None:
@@ -96,15 +99,17 @@ class Watches:
             for woken in self._sleeping.get(prefix, ()):
                 if not woken.done():
                     woken.set_result(quiet_until)
+                    self._is_in_demand = True
 
     async def run(self) -> None:
         """Follow the changes until cancelled."""
         try:
             while True:
                 self._bell.clear()
+                self._is_in_demand = False
                 with contextlib.suppress(WetwareError):  # requests report an outage
                     await self._read_feed()
-                await asyncio.sleep(FEED_PAUSE_SECONDS)
+                await asyncio.sleep(FEED_PAUSE_SECONDS if self._is_in_demand else IDLE_FEED_PAUSE_SECONDS)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(
                         POOLED_POLL_SECONDS if self._connection.is_pooled else POLL_SECONDS
@@ -128,4 +133,5 @@ class Watches:
             self._wake({key[:length] for key in keys for length in lengths}, self._fed)
         self._fed = reached
         if is_behind:
+            self._is_in_demand = True
             self._bell.set()
