@@ -105,7 +105,7 @@ def test_start_reads_only_the_alarms_near_those_that_are_due():
         mail = Mail()
         await mail.restart()
         await mail.fill(3000, DAY)
-        await asyncio.sleep(100)
+        await asyncio.sleep(200)
         await mail.send({"soon": 1000})
         await asyncio.sleep(10)
         assert len(mail.held) == 3
@@ -114,6 +114,20 @@ def test_start_reads_only_the_alarms_near_those_that_are_due():
         assert mail.read <= 1
         await asyncio.sleep(1000)
         assert f"{MAIL_PREFIX}ada/{digest_of('soon')}" in mail.held
+        assert mail.read < 500
+        await mail.stop()
+
+    run_in_virtual_time(history())
+
+
+def test_alarm_that_is_often_replaced_does_not_make_a_node_read_a_backlog():
+    async def history():
+        mail = Mail()
+        await mail.fill(2000, 0)
+        await mail.restart()
+        mail.read = 0
+        for _ in range(600):
+            await mail.send({"late": DAY})
         assert mail.read < 500
         await mail.stop()
 

@@ -6,7 +6,8 @@ import os
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
 
-from wetware.kv.core.transaction import CompactedError, Transaction
+from wetware.errors import LimitError
+from wetware.kv.core.transaction import CompactedError, Space, Transaction
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 
 pytestmark = [
@@ -45,7 +46,7 @@ async def is_retained(engine, version):
 
 async def test_history_makes_room_for_new_data(connect):
     engine = connect("?quota=32MiB")
-    assert len(await rewrite(engine, 3 * QUOTA // 500_000)) > 200
+    assert len(await rewrite(engine, 2 * QUOTA // 100_000, size=100_000)) > 600
 
 
 @pytest.mark.parametrize("query", ["?quota=32MiB", ""])
@@ -72,6 +73,29 @@ async def test_compaction_waits_for_a_backup_until_new_data_would_be_refused(con
 
     await rewrite(engine, 20)
     assert not await is_retained(engine, first)
+
+
+async def test_history_stays_if_a_compaction_would_gain_nothing(connect):
+    engine = connect("?quota=32MiB")
+    numbers = iter(range(1000))
+
+    async def fill():
+        for number in numbers:
+            await engine.commit(Transaction(puts={f"k{number}": bytes(50_000)}))
+
+    with pytest.raises(LimitError):
+        await fill()
+    first, _ = [
+        (await engine.commit(Transaction(puts={"a": b""}, space=Space.FINISH))).revision for _ in "12"
+    ]
+    for _ in range(2):
+        await engine.compactor.compact(lambda: 0)
+        with pytest.raises(LimitError):
+            await fill()
+    assert await is_retained(engine, first)
+
+    await engine.commit(Transaction(deletes=tuple(f"k{number}" for number in range(120))))
+    await rewrite(engine, 10, size=50_000)
 
 
 async def test_history_of_the_stated_age_is_compacted(connect):

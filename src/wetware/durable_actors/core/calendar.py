@@ -51,12 +51,12 @@ class Calendar:
     def _index(self, record: str) -> int:
         return bisect_left(self._starts, record) - 1
 
-    def add(self, record: str, due: float) -> None:
-        """Note an alarm that the node does not hold."""
+    def add(self, record: str, due: float, soon: float) -> None:
+        """Note an alarm that the node does not hold. A range that has grown large is due `soon`."""
         index = self._index(record)
         self._additions[index] += 1
         if self._additions[index] > 2 * MESSAGES_PER_RANGE:  # reading divides it, while there is time
-            due = 0.0
+            due = min(due, soon)
         self._times[index] = min(self._times[index], due)
         self.next_due = min(self.next_due, due)
 
@@ -66,15 +66,15 @@ class Calendar:
         following = self._starts[index + 1 : index + 2]
         return self._starts[index], following[0] if following else None
 
-    def on_read(self, start: str, stopped_at: str | None) -> None:
-        """Empty a range, or only its part up to the key `stopped_at`. The caller then adds its alarms."""
+    def on_read(self, start: str, stopped_at: str | None, *, is_empty: bool) -> None:
+        """Reset a range, or only its part up to the key `stopped_at`. The caller then adds its alarms."""
         index = bisect_left(self._starts, start)
         if stopped_at is not None:
             self._starts.insert(index + 1, stopped_at)
             self._times.insert(index + 1, self._times[index])
             self._additions.insert(index + 1, 0)
         self._times[index], self._additions[index] = math.inf, 0
-        if index and self._times[index - 1] == math.inf:  # or ranges would outlive their alarms
+        if index and is_empty:  # or ranges would outlive their alarms
             del self._starts[index], self._times[index], self._additions[index]
         self.next_due = min(self._times)
 

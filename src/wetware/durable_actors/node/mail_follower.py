@@ -68,6 +68,7 @@ class MailFollower:
         self._held: dict[str, float] = {}  # by record: when it is due
         self._since = 0
         self._newest = 0  # the highest version that a page has shown
+        self._saved = -1  # the revision of the last calendar that it has stored
         self._next_save = -math.inf
         self._pacer = Pacer()
 
@@ -79,10 +80,10 @@ class MailFollower:
             # A page lacks a message that was rewritten during the load, but may have its successor.
             self.is_current = self._since >= loaded
             self._on_progress()
-            await self._save_calendar()
             changes = asyncio.create_task(self._store.changes(MAIL_PREFIX, self._since))
             try:
                 while not changes.done():
+                    await self._save_calendar()
                     await asyncio.wait([changes], timeout=0 if self._must_read() else self._pause())
                     if self._must_read():
                         await self._read_range()
@@ -109,15 +110,16 @@ class MailFollower:
             items, more, _ = await self._store.page(MAIL_PREFIX, after, since=covered or 0)
             await self._apply_page([item for item in items if item.version > (covered or 0)])
             after = items[-1].key if items else after
-        while self._must_read():
+        while not self._calendar.next_due:  # the order of alarms does not matter, so they can follow
             await self._read_range()
 
     async def _read_range(self) -> None:
         start, end = self._calendar.next_range()
         items, more, _ = await self._store.page(MAIL_PREFIX, start, calendar.MESSAGES_PER_RANGE)
         is_cut = more and (end is None or items[-1].key < end)
-        self._calendar.on_read(start, items[-1].key if is_cut else None)
-        await self._apply_page([item for item in items if end is None or item.key <= end])
+        items = [item for item in items if end is None or item.key <= end]
+        self._calendar.on_read(start, items[-1].key if is_cut else None, is_empty=not items)
+        await self._apply_page(items)
 
     async def _apply_page(self, items: list[Item]) -> None:
         for item in items:
@@ -131,8 +133,9 @@ class MailFollower:
         message = None if value is None else _readable_message(record, value)
         is_alarm = message is not None and message.is_delayed and not (message.attempts or message.has_failed)
         due = message.due if message is not None and is_alarm else 0.0
-        if len(self._held) >= MAX_HELD_MESSAGES and due > (self._clock() or 0.0) + HOLD_SECONDS:
-            self._calendar.add(record, due)
+        now = self._clock() or 0.0
+        if len(self._held) >= MAX_HELD_MESSAGES and due > now + HOLD_SECONDS:
+            self._calendar.add(record, due, soon=now + HOLD_SECONDS / 2)
             message = None
         elif value is not None:  # also an unreadable one, so that the calendar leads newer nodes to it
             self._held[record] = due
@@ -141,8 +144,9 @@ class MailFollower:
     async def _save_calendar(self) -> None:
         """Store the calendar, if a node needs one. That spares the next start the alarms that can wait."""
         now = asyncio.get_running_loop().time()
-        if self.is_current and now >= self._next_save and self._calendar.next_due < math.inf:
-            self._next_save = now + SAVE_SECONDS
+        is_needed = self._calendar.next_due < math.inf and self._saved != self._since
+        if is_needed and self.is_current and now >= self._next_save:
+            self._saved, self._next_save = self._since, now + SAVE_SECONDS
             with contextlib.suppress(WetwareError):  # the former one stays valid
                 await self._store.commit(
                     put={CALENDAR_RECORD: self._calendar.content(self._held, self._since)}

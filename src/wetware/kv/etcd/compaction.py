@@ -3,9 +3,10 @@
 etcd retains every revision until it is compacted, and rejects all writes once it reaches its quota. So nodes
 compact by size, and with `compact=DURATION` also by age. That affects other applications' keys too.
 
-1. Above half of the quota, only the last few seconds of history stay, so that watches rarely fall behind.
-2. Before new data is refused, all history goes.
-3. A backup reads one revision, so only rule 2 applies while a backup runs.
+1. Above half of the quota, each growth by a twentieth of it discards all but the last few seconds. Compacting
+   more often would gain little, and a reader that takes longer would have to start again for ever.
+2. Before new data is refused, all history goes. If that has not helped, it is not repeated for a while.
+3. A backup reads one revision, so compaction waits for it until writes would fail.
 
 Nodes need no coordination: each compacts only up to a revision that it has seen long enough ago.
 
@@ -23,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.transaction import CompactedError
-from wetware.kv.etcd.numbering import NUMBERING_KEY
+from wetware.kv.etcd.numbering import LEASE_COUNTER_KEY, NUMBERING_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,6 +37,10 @@ __all__ = ["Compactor"]
 CHECK_INTERVAL_SECONDS: Final = 5.0
 """It is also how much history stays above half of the quota."""
 SAMPLES_PER_RETENTION: Final = 10
+PAUSE_WHEN_FULL_SECONDS: Final = 60.0
+_COMPACTIONS_TO_FREE_PAGES: Final = 3
+_GROWTH_FRACTION: Final = 0.05
+_NEARLY_FULL_FRACTION: Final = 0.9
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -56,6 +61,8 @@ class Compactor:
         self._samples: deque[tuple[float, int]] = deque()  # times and revisions
         self._previous = 0  # the revision at the last check
         self._compacted = 0
+        self._smallest = 0  # the size after the last compaction
+        self._futile_until: float | None = None  # set while etcd is full without any history
         self._backups: set[object] = set()
         self._making_room = asyncio.Lock()
         self._failure = ""
@@ -84,17 +91,29 @@ class Compactor:
         # The time is read afterwards: a slow response must not make the revision look older than it is.
         expired = self._expired_revision(current, clock())
         await self._space.measure_now()
-        if self._space.size > self._space.limit or (self._space.is_half_full and not self._backups):
-            await self._compact_to(previous)
-        elif not self._backups:
-            await self._compact_to(expired)
+        size, quota = self._space.size, self._space.quota
+        self._smallest = min(self._smallest, size)
+        # A size beyond the quota shows that the real one is higher.
+        if self._backups and not _NEARLY_FULL_FRACTION * quota < size <= quota:
+            return
+        has_grown = size > max(quota / 2, self._smallest + _GROWTH_FRACTION * quota)
+        await self._compact_to(previous if has_grown else expired)
 
     async def make_room(self) -> None:
-        """Discard all history, and measure the size again."""
+        """Discard all history, because a write would be refused."""
         async with self._making_room:
-            if (current := await self._read_current_revision()) > self._compacted:
-                await self._compact_to(current)
-            await self._space.measure_now()
+            now = asyncio.get_running_loop().time()
+            if self._futile_until is None or (now >= self._futile_until and not self._backups):
+                # etcd counts freed pages only after further writes to its disk, which a compaction forces.
+                for _ in range(_COMPACTIONS_TO_FREE_PAGES):
+                    response, _ = await self._keyspace.run([self._keyspace.put(LEASE_COUNTER_KEY, b"")])
+                    await self._compact_to(response.header.revision)
+                is_futile = self._space.size > self._space.limit - _GROWTH_FRACTION * self._space.quota
+                self._futile_until = now + PAUSE_WHEN_FULL_SECONDS if is_futile else None
+
+    def on_deletion(self) -> None:
+        """Note that a compaction may free space again."""
+        self._futile_until = None
 
     async def history_growth_warning(self) -> str:
         """Return a warning if this node cannot limit etcd's history; otherwise an empty string."""
@@ -138,3 +157,5 @@ class Compactor:
             )
         else:
             self._compacted, self._failure = revision, ""
+            await self._space.measure_now()
+            self._smallest = self._space.size

@@ -194,6 +194,8 @@ class EtcdEngine:
             except LimitError:
                 await self.compactor.make_room()
                 await self.quota.admit(transaction)
+        if deletes and not puts:
+            self.compactor.on_deletion()
         keys = self.keys
         writes = [*(keys.put(key, value, lease) for key, value in puts.items()), *map(keys.delete, deletes)]
         if not writes:  # with the marker, 128 comparisons would exceed etcd's limit

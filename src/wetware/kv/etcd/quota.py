@@ -34,6 +34,7 @@ class EtcdQuota:
     """Rejects writes as etcd's database approaches `quota` bytes.
 
     Attributes:
+        quota: etcd's.
         size: the estimated bytes in use, including etcd's history and the keys of other applications.
         limit: the size at which new data is rejected.
         failure: why the size is unknown; empty if it is known.
@@ -41,7 +42,7 @@ class EtcdQuota:
 
     def __init__(self, keyspace: EtcdKeyspace, quota: int) -> None:
         self._keyspace = keyspace
-        self._quota = quota
+        self.quota = quota
         self._measured_at = -math.inf
         self.failure = ""
         self.size = 0
@@ -54,9 +55,9 @@ class EtcdQuota:
         growth = sum(len(key) + len(value) for key, value in transaction.puts.items())
         if fraction := _QUOTA_FRACTIONS.get(transaction.space):
             await self._measure()
-            if self.size + growth > (allowed := int(self._quota * fraction)) and not self.failure:
+            if self.size + growth > (allowed := int(self.quota * fraction)) and not self.failure:
                 raise LimitError(
-                    f"the store is full (limit: {allowed} bytes of etcd's quota of {self._quota}): delete "
+                    f"the store is full (limit: {allowed} bytes of etcd's quota of {self.quota}): delete "
                     "keys or results",
                     limit="store",
                     used=self.size,
@@ -68,11 +69,6 @@ class EtcdQuota:
         """Return a warning if etcd is nearly full."""
         await self.refresh()
         return [] if self.failure else size_warnings(self.size, self.limit)
-
-    @property
-    def is_half_full(self) -> bool:
-        """Whether more than half of the quota is in use."""
-        return 2 * self.size > self._quota
 
     async def measure_now(self) -> None:
         """Update `size`, even if it was measured a moment ago."""
