@@ -260,7 +260,7 @@ async def test_running_node_does_not_replace_a_lost_schema(postgres, sql, monkey
         await put(postgres, "a")
 
 
-async def test_variables_and_tls_settings_of_libpq_apply(monkeypatch, tmp_path):
+async def test_variables_and_tls_settings_of_libpq_apply(monkeypatch, tmp_path, caplog):
     with postgres_servers() as another:
         server = another()
         for name, content in zip(("cert.pem", "key.pem"), make_certificate("localhost"), strict=True):
@@ -285,6 +285,8 @@ async def test_variables_and_tls_settings_of_libpq_apply(monkeypatch, tmp_path):
                 with pytest.raises(WetwareError, match=f"cannot use PostgreSQL .*{message}") as raised:
                     await node.store.get("a")
                 assert "a0b" not in str(raised.value)
+        assert "password authentication failed" in caplog.text
+        assert "a0b" not in caplog.text
 
 
 @pytest.mark.skipif(PGBOUNCER is None, reason="needs the program pgbouncer")
@@ -332,7 +334,7 @@ def test_cluster_reports_its_store_and_never_the_password(fleet, postgres_server
         shown["metrics"] = response.read().decode()
     words = {each: " ".join(text.split()) for each, text in shown.items()}
     assert "the store is in PostgreSQL" in words["kv status"]
-    assert f"127.0.0.1:{dead} standby no 127.0.0.1:{postgres_server.port} primary yes" in words["kv status"]
+    assert f"127.0.0.1:{dead} unknown no 127.0.0.1:{postgres_server.port} primary yes" in words["kv status"]
     assert "PostgreSQL's own backups hold no blobs" in words["doctor"]
     assert f"PostgreSQL at 127.0.0.1:{dead}" in words["doctor"]
     assert all(

@@ -15,6 +15,7 @@ Tests: `tests/kv/test_postgres.py` and `test_postgres_faults.py`.
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 from typing import TYPE_CHECKING, Final
 
@@ -56,6 +57,8 @@ _REJECTIONS: Final = (
     asyncpg.InsufficientPrivilegeError,
 )
 
+log: Final = logging.getLogger("wetware.store")
+
 
 class UnreachableError(BrokenError):
     """No server accepts a connection, so the request was not sent."""
@@ -93,6 +96,7 @@ class Database:
         self.generation = 0
         self.is_closed = False
         self.connections: set[Connection] = set()
+        self._has_reported_outage = False
 
     async def close(self) -> None:
         """Close all connections; pending requests fail."""
@@ -128,7 +132,11 @@ class Database:
                 except (*FAILURES, *_REJECTIONS) as error:
                     errors[endpoint] = error
             causes = "; ".join(f"{endpoint}: {describe(error)}" for endpoint, error in errors.items())
-            if self.current is None and any(isinstance(each, _REJECTIONS) for each in errors.values()):
+            is_rejected = self.current is None and any(isinstance(e, _REJECTIONS) for e in errors.values())
+            if not self._has_reported_outage:
+                self._has_reported_outage = True
+                log.warning("cannot use PostgreSQL (%s)", causes)
+            if is_rejected:
                 raise LocalError(f"cannot use PostgreSQL ({causes}): check --store and the PG… variables")
             if self.current is None or loop.time() >= deadline:
                 raise UnreachableError(f"PostgreSQL is unavailable ({causes})")
@@ -149,7 +157,9 @@ class Database:
             raise
         finally:
             timer.cancel()
-        self.current = endpoint
+        if self._has_reported_outage:
+            log.warning("PostgreSQL at %s serves the store now", endpoint)
+        self.current, self._has_reported_outage = endpoint, False
         return connection, pid != connection.get_server_pid()
 
 

@@ -12,7 +12,7 @@ import asyncio
 import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.errors import WetwareError
+from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.lease_times import etcd_renewal_interval, etcd_time_to_live
 from wetware.kv.postgres.keys import MAX_NUMBER
 from wetware.kv.postgres.setup import TICK_SECONDS
@@ -70,7 +70,7 @@ class Leases:
                 )
             except WetwareError as error:
                 log.debug("cannot renew leases: %s", error)
-                pause = RETRY_SECONDS
+                pause = RETRY_SECONDS if isinstance(error, BrokenError) else TICK_SECONDS
             else:
                 for number in self._renewals.keys() & due:
                     self._renewals[number] = self._renewals[number]._replace(last=now)

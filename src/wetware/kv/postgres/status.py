@@ -32,7 +32,6 @@ async def probe_servers(database: Database) -> list[ServerStatus]:
     """Return the state of each server in the address."""
 
     async def probe(endpoint: Endpoint) -> ServerStatus:
-        role = "in use" if endpoint == database.current else "standby"
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 connection = await database.dial(endpoint)
@@ -40,7 +39,7 @@ async def probe_servers(database: Database) -> list[ServerStatus]:
                     stack.callback(connection.terminate)
                     is_standby = await connection.fetchval("select pg_is_in_recovery()")
         except (*FAILURES, ValueError) as error:
-            return ServerStatus(str(endpoint), role, describe(error))
+            return ServerStatus(str(endpoint), "unknown", describe(error))
         return ServerStatus(str(endpoint), "standby" if is_standby else "primary")
 
     return await asyncio.gather(*map(probe, database.address.endpoints))
