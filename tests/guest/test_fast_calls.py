@@ -1,6 +1,11 @@
 """Rewriting the byte-carrying calls of a component preserves its behavior."""
 
 import random
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -88,9 +93,39 @@ RUN = """(func $run (result (result)) (canon lift (core func $i "run")))
     (instance $shown (export "run" (func $run))) (export "wasi:cli/run@0.2.0" (instance $shown))"""
 
 
-def echo(length=5000):
+CURRENT_SHIM = (  # as for shared libraries: the same module fills their table too, and starts them
+    SHIM[: SHIM.index("(core module $fixup")]
+    + """(core module $fixup
+      (import "actual" "1" (func $w (param i32 i32 i32 i32)))
+      (import "actual" "0" (func $r (param i32 i64 i32)))
+      (import "main" "table" (table 2 funcref)) (import "shim" "$imports" (table $shim 2 2 funcref))
+      (func $start) (start $start)
+      (elem (table $shim) (i32.const 1) func $w) (elem (table $shim) (i32.const 0) func $r)
+      (elem (i32.const 0) func $start $r))
+    (core module $libraries (table (export "table") 2 funcref)) (core instance $l (instantiate $libraries))"""
+    + SHIM[SHIM.index("(core instance $shim") : SHIM.index("(alias core export $shim")]
+    + """(core instance (instantiate $fixup (with "main" (instance $l)) (with "shim" (instance $shim))
+      (with "actual" (instance (export "0" (func $r)) (export "1" (func $w))))))"""
+)
+RUST_ECHO = """fn main() {
+    assert!(std::fs::metadata("missing").is_err());
+    std::io::copy(&mut std::io::stdin(), &mut std::io::stdout()).unwrap();
+}"""
+
+
+def echo(length=5000, shim=SHIM):
     main = ECHO.replace("LENGTH", str(length))
-    return wat_to_wasm(f"(component {ERROR} {STREAMS} {STANDARD} {main} {SHIM} {RUN})".encode())
+    return wat_to_wasm(f"(component {ERROR} {STREAMS} {STANDARD} {main} {shim} {RUN})".encode())
+
+
+def fast_calls_of(source):
+    return set(re.findall(r"ww-[a-z-]+", rewrite_with_fast_calls(source).decode("latin-1")))
+
+
+async def echoed(node, source, content):
+    process = await node.spawn(await node.load(source), stdin=content, stdout="capture")
+    assert await process.monitor() == Exited(0)
+    return await process.stdout.read()
 
 
 def contents():
@@ -110,6 +145,32 @@ async def test_component_copies_arbitrary_bytes_from_stdin_to_stdout_unchanged(n
         process = await node.spawn(program, stdin=content, stdout="capture")
         assert await process.monitor() == Exited(0)
         assert await process.stdout.read() == content
+
+
+async def test_slots_are_found_whatever_else_the_module_that_fills_them_does(node):
+    source = echo(shim=CURRENT_SHIM)
+    assert (
+        fast_calls_of(source) == fast_calls_of(echo()) == {"ww-blocking-read", "ww-blocking-write-and-flush"}
+    )
+    assert await echoed(node, source, bytes(range(256)) * 40) == bytes(range(256)) * 40
+
+
+@pytest.fixture
+def rust_echo(tmp_path):
+    rustc, output = ["rustc", "--target", "wasm32-wasip2"], tmp_path / "echo.wasm"
+    query = [*rustc, "--print", "target-libdir"]
+    if not (shutil.which("rustc") and Path(subprocess.getoutput(shlex.join(query))).is_dir()):
+        pytest.skip("needs Rust with the target wasm32-wasip2")
+    subprocess.run([*rustc, "-O", "-Cstrip=symbols", "-o", output, "-"], input=RUST_ECHO.encode(), check=True)
+    return output.read_bytes()
+
+
+@pytest.mark.slow
+async def test_component_from_the_installed_rust_gets_the_fast_calls(node, rust_echo):
+    source, content = rust_echo, random.Random(5).randbytes(70_001)
+    found = {name.replace("blocking-", "").removesuffix("-and-flush") for name in fast_calls_of(source)}
+    assert found >= {"ww-read", "ww-write", "ww-stat-at"}
+    assert await echoed(node, source, content) == content
 
 
 def test_rewriting_a_component_preserves_its_imports_and_exports():

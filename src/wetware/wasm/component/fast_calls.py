@@ -17,14 +17,14 @@ Invariants:
 
 1. No index in the component changes: everything is appended, to the component and to its types.
 2. A program sees no difference, even in the calls to its allocator.
-3. The table comes from wit-component, which all known toolchains use. A component without it, or with an
-   unknown definition, is returned unchanged.
+3. A component without the table (`shim_table.py`), or with an unknown definition, is returned unchanged.
 4. Changing a form requires changing `REWRITE_VERSION`, so that cached code is not reused.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any, Final
 
 from wetware.errors import WetwareError
@@ -35,21 +35,19 @@ from wetware.wasm.binary.index_spaces import (
     CORE_INSTANCE,
     CORE_MODULE,
     TYPE,
+    Alias,
     IndexSpaces,
     LoweredFunction,
     UnknownDefinitionError,
     section,
 )
 from wetware.wasm.binary.instance_types import PRIMITIVES, InstanceType, ValueType, read_types
-from wetware.wasm.binary.module import FuncType, read_module
 from wetware.wasm.common.bytes_as_text import decoder_wat, encoder_wat
+from wetware.wasm.component.shim_table import Slot, find_slots
 from wetware.wasm.runtime.engine import wat_to_wasm
 from wetware.wasm.wasi2.interfaces import base_name
 
 __all__ = ["rewrite_with_fast_calls"]
-
-_SHIM_TABLE_NAME: Final = "$imports"
-"""The name that wit-component gives the table."""
 
 MAX_TRANSFER_BYTES: Final = 128 * 1024
 """The maximum number of bytes that one call transfers."""
@@ -238,7 +236,7 @@ FAST_VARIANTS: Final = {
 class _CallToRewrite:
     """A host call to rewrite: the core function `old`, its slot in the shim table, and its fast variant."""
 
-    table: int
+    table: Alias
     slot: int
     instance: int
     form: _FastVariant
@@ -271,62 +269,12 @@ class _ComponentRewriter:
 
     # --- the original component
     def _find_calls_to_rewrite(self) -> list[_CallToRewrite]:
-        spaces, found = self.spaces, []
-        fillers = set()
-        for instance in spaces.core_instances:
-            given = instance.items.get("")
-            if instance.module is None or given is None or len(instance.items) != 1:
-                continue
-            bundle = spaces.core_instances[given[1]]
-            if bundle.module is not None or _SHIM_TABLE_NAME not in bundle.items:
-                continue
-            if instance.module in fillers:  # wit-component instantiates it once, and parsing it takes time
-                return []
-            fillers.add(instance.module)
-            table = bundle.items[_SHIM_TABLE_NAME][1]
-            for slot, signature in self._signatures_of_table_filler(instance.module).items():
-                index = bundle.items[str(slot)][1]
-                function = spaces.core_functions[index]
-                if isinstance(function, LoweredFunction):
-                    call = self._plan_call_rewrite(table, slot, function, index)
-                    if call is not None and call.form.signature == signature:
-                        found.append(call)
-            if len(found) > _MAX_REWRITTEN_CALLS:
-                return []
-        return found
+        calls = filter(None, map(self._plan_call_rewrite, find_slots(self.spaces)))
+        found = list(islice(calls, _MAX_REWRITTEN_CALLS + 1))
+        return found if len(found) <= _MAX_REWRITTEN_CALLS else []
 
-    def _signatures_of_table_filler(self, module: int) -> dict[int, str]:
-        """Return the core parameter types of the functions that a module puts into its table, by slot.
-
-        The result is empty if the module does anything else. It omits functions that return a value.
-        """
-        place = self.spaces.modules[module]
-        if place is None:
-            return {}
-        inside = bytes(self.data[place.start : place.end])
-        info = read_module(inside)
-        functions = [item for item in info.imports if item.kind == "function"]
-        others = [(item.name, item.kind) for item in info.imports if item.kind != "function"]
-        slots, elements = range(len(functions)), info.section(9)
-        expected = b"\1\0\x41\0\x0b" + leb(len(slots)) + b"".join(map(leb, slots))
-        if (
-            [item.name for item in functions] != list(map(str, slots))
-            or others != [(_SHIM_TABLE_NAME, "table")]
-            or info.tables[0].element != "funcref"
-            or info.functions
-            or elements is None
-            or inside[elements.content : elements.end] != expected
-        ):
-            return {}
-        return {
-            slot: " ".join(item.type.params)
-            for slot, item in enumerate(functions)
-            if isinstance(item.type, FuncType) and not item.type.results
-        }
-
-    def _plan_call_rewrite(
-        self, table: int, slot: int, lowered: LoweredFunction, index: int
-    ) -> _CallToRewrite | None:
+    def _plan_call_rewrite(self, slot: Slot) -> _CallToRewrite | None:
+        lowered = slot.lowered
         function = self.spaces.functions[lowered.function]
         if function is None or lowered.others or lowered.memory is None:
             return None
@@ -334,11 +282,11 @@ class _ComponentRewriter:
         if imported is None:
             return None
         form = FAST_VARIANTS.get((base_name(imported[0]), function.name))
-        if form is None:
+        if form is None or form.signature != " ".join(slot.type.params) or slot.type.results:
             return None
         if form.gives in ("bytes", "bytes, end") and lowered.realloc is None:
             return None
-        return _CallToRewrite(table, slot, function.instance, form, lowered, index)
+        return _CallToRewrite(slot.table, slot.number, function.instance, form, lowered, slot.function)
 
     def _declare_fast_variant(self, call: _CallToRewrite) -> bool:
         imported = self.spaces.instances[call.instance]
@@ -395,11 +343,13 @@ class _ComponentRewriter:
             lowered.append(b"\1\0" + leb(len(spaces.functions) + number) + options)
         modules: list[bytes] = []
         instances: list[bytes] = []
-        for table, of in sorted({(call.table, call.lowered.memory or 0) for call in calls}):
+        groups = sorted({(call.table, call.lowered.memory or 0) for call in calls})
+        for table_index, (table, of) in enumerate(groups, len(spaces.core_tables)):
+            aliases.append(b"\0\1\1" + leb(table.instance) + name_bytes(table.name))
             group = {
                 n: call for n, call in enumerate(calls) if (call.table, call.lowered.memory) == (table, of)
             }
-            exports = [b"\1t\1" + leb(table), b"\1m\2" + leb(of)]
+            exports = [b"\1t\1" + leb(table_index), b"\1m\2" + leb(of)]
             for number, call in group.items():
                 exports.append(name_bytes(f"new{number}") + b"\0" + leb(realloc + 1 + number))
                 exports.append(name_bytes(f"old{number}") + b"\0" + leb(call.old))

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["REWRITE_VERSION", "START_EXPORT", "UNROLLING_VERSION", "is_start_function_deferred", "prepare"]
 
-REWRITE_VERSION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
+REWRITE_VERSION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-3"
 """The combined version of the module and component rewrites. Changing it invalidates cached code."""
 UNROLLING_VERSION: Final = "unrolled-loops-1"
 """The version of the last rewrite, loop unrolling."""
