@@ -91,7 +91,7 @@ class CustomBuildHook(BuildHookInterface[Any]):
         self._add_commit(Path(self._scratch.name), build_data["force_include"])
         if self.target_name != "wheel":
             return
-        for library in SOURCES.glob("wetware/wasm/packaged_engine/*.so"):  # from `make.py release`
+        for library in SOURCES.glob("wetware/wasm/packaged_engine/*.so"):  # from `make.py engine`
             build_data["artifacts"].append(f"/{library.relative_to(ROOT)}")
             build_data["pure_python"] = False
             build_data["tag"] = f"py3-none-linux_{platform.machine()}"

@@ -22,7 +22,7 @@ from pathlib import Path
 
 from builder.recipe import NATIVE
 from builder.system import BuildError, exit_on_failure, say, sha256_of
-from release_engine import MACHINES, check_pins, check_wheel, place_pinned_library
+from release_engine import check_wheel, place_pinned_library
 from release_projects import projects_to_publish
 
 from wetware import __version__
@@ -31,6 +31,7 @@ from wetware.errors import LocalError
 ROOT = NATIVE.parent
 TAG = f"v{__version__}"
 PREBUILT = Path("src", "wetware", "base", "distribution", "prebuilt.py")
+MACHINES = ("x86_64", "aarch64")
 IMAGES = ("wetware", "wetware-sandbox")
 REHEARSAL = """
 import wetware
@@ -53,7 +54,6 @@ class Release:
     base: str
     tag: str
     builder: str = "podman"
-    is_for_tag: bool = False
 
     def files(self) -> list[Path]:
         """Return the files to publish, without the checksums."""
@@ -80,15 +80,9 @@ def call(*command: str | Path, cwd: Path = ROOT, **variables: str) -> None:
 
 
 def check(release: Release) -> None:
-    """Check that the tag names this version, and that the pinned engines are patched."""
+    """Check that the tag names this version."""
     if release.tag != TAG:
         raise BuildError(f"the tag is {release.tag}, but wetware.__version__ is {__version__}")
-    check_pins()
-
-
-def engine(release: Release) -> None:
-    """Put the pinned wasmtime library into the checkout, so that tests and the extras' builds use it."""
-    place_pinned_library(ROOT, is_for_tag=release.is_for_tag)
 
 
 def prebuilt_module(release: Release) -> str:
@@ -119,14 +113,12 @@ def _own_wheel() -> str:
 
 def wheel(release: Release) -> None:
     """Build the wheel for this Python, with compiled modules and an optimised interpreter."""
-    if release.is_for_tag:
-        check_pins()  # before the slow steps
     call("wasm-opt", "--version")
     archive = release.only(f"wetware-{__version__}.tar.gz", "source")
     with tempfile.TemporaryDirectory() as scratch:
         call("tar", "xzf", archive, cwd=Path(scratch))
         project = Path(scratch, f"wetware-{__version__}")
-        place_pinned_library(project, is_for_tag=release.is_for_tag)
+        place_pinned_library(project)
         options = "--no-deps", "--wheel-dir", scratch
         call(
             sys.executable,
@@ -149,7 +141,8 @@ def wheel(release: Release) -> None:
 
 def rehearse(release: Release) -> None:
     """Serve the folder, and go from an empty environment to a plot and a git commit, as a user would."""
-    name, started = release.only(_own_wheel(), "wheel").name, time.monotonic()
+    check_wheel(built := release.only(_own_wheel(), "wheel"))
+    name, started = built.name, time.monotonic()
     handler = partial(SimpleHTTPRequestHandler, directory=release.folder)
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server, tempfile.TemporaryDirectory() as scratch:
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -186,19 +179,17 @@ def _build_image(release: Release, name: str, file: str, context: Path) -> None:
 def image(release: Release) -> None:
     """Build the image of the whole sandbox from the wheels."""
     built = release.only(_own_wheel(), "wheel")
-    if release.is_for_tag:
-        check_wheel(built)
+    check_wheel(built)
     _build_image(release, "wetware-sandbox", "Containerfile.sandbox", release.folder)
 
 
 def node_image(release: Release) -> None:
     """Build the image of a node from the checkout."""
-    engine(release)
+    place_pinned_library(ROOT)
     _build_image(release, "wetware", "Containerfile", ROOT)
 
 
 def _check_engines(release: Release) -> None:
-    check_pins()
     for path in release.folder.glob(f"wetware-{__version__}-*.whl"):
         check_wheel(path)
 
@@ -238,7 +229,7 @@ def publish(release: Release) -> None:
 
 STEPS = {
     step.__name__.replace("_", "-"): step
-    for step in (check, engine, source, wheel, rehearse, site, checksums, image, node_image, push, publish)
+    for step in (check, source, wheel, rehearse, site, checksums, image, node_image, push, publish)
 }
 DEFAULT_STEPS = ("source", "wheel", "rehearse", "checksums")
 
@@ -265,10 +256,7 @@ def main(arguments: list[str]) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     published = f"https://github.com/{given.repository}/releases/download/{TAG}"
     address = given.address or (published if given.repository else folder.as_uri())
-    is_for_tag = given.tag is not None or not {"check", "push", "publish"}.isdisjoint(given.steps)
-    release = Release(
-        folder, given.repository, address, given.base, given.tag or TAG, given.builder, is_for_tag
-    )
+    release = Release(folder, given.repository, address, given.base, given.tag or TAG, given.builder)
     for name in given.steps or DEFAULT_STEPS:
         say(f"release step: {name}")
         STEPS[name](release)

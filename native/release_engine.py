@@ -1,131 +1,104 @@
-"""The wasmtime library of a release, which `wasmtime.toml` pins. As a script, it looks for a newer patch."""
+"""Builds the wasmtime library that `engine/Cargo.lock` pins: `python3 make.py engine`.
+
+With the argument `--check`, it only looks for a newer patch.
+"""
 
 from __future__ import annotations
 
 import os
-import platform
 import re
 import shutil
 import subprocess
-import tarfile
+import sys
 import tempfile
 import tomllib
 import zipfile
 from pathlib import Path
-from urllib.request import urlopen
 
 from builder.recipe import NATIVE
-from builder.system import BuildError, exit_on_failure, say, sha256_of
+from builder.system import BuildError, exit_on_failure, say
 
 from wetware.errors import LocalError
 from wetware.wasm.system.engine_library import (
+    BUILD_COMMAND,
     LIBRARY_VARIABLE,
-    MIN_PATCHED_VERSION,
     EngineLibrary,
-    current_library,
     inspect_library,
 )
 
-PINS = NATIVE / "wasmtime.toml"
-MACHINES = ("x86_64", "aarch64")
+ROOT = NATIVE.parent
+CRATE = NATIVE / "engine"
+FOLDER = Path("src", "wetware", "wasm", "packaged_engine")
 UPSTREAM = "https://github.com/bytecodealliance/wasmtime"
 TIMEOUT_SECONDS = 120
 
 
-def place_pinned_library(project: Path, *, is_for_tag: bool = False) -> None:
-    """Put this architecture's pinned library, and no other, into a copy of the project."""
+def pinned_version() -> str:
+    """Return the version of wasmtime that a build has."""
+    packages = tomllib.loads((CRATE / "Cargo.lock").read_text(encoding="utf-8"))["package"]
+    return next(str(each["version"]) for each in packages if each["name"] == "wasmtime")
+
+
+def build_library() -> EngineLibrary:
+    """Build the library, and make the checkout use it."""
+    if missing := [name for name in ("cargo", "cmake", "cc") if shutil.which(name) is None]:
+        raise BuildError(f"building the engine needs Rust, CMake and a C compiler: install {missing[0]}")
+    target = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "build" / "engine").absolute()
+    say(f"building wasmtime {pinned_version()} (once; about ten minutes)")
+    command = "cargo", "build", "--release", "--locked", "--target-dir", target
+    if code := subprocess.call(command, cwd=CRATE):
+        raise BuildError(f"cargo failed with exit code {code}: see its output above")
+    return _place(inspect_library(target / "release" / "libwasmtime.so"), ROOT)
+
+
+def _place(library: EngineLibrary, project: Path) -> EngineLibrary:
+    """Make a library the only one of a project. A running node may have the same file, which then stays."""
+    path = project / FOLDER / f"{library.identity}.so"
+    if not path.exists():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        Path(shutil.copy(library.path, path.with_name("incomplete"))).rename(path)
+    for other in {*path.parent.iterdir()} - {path}:
+        other.unlink()
+    say(f"the engine is wasmtime {library.version}, with the SHA-256 {library.sha256}")
+    return library._replace(path=str(path))
+
+
+def place_pinned_library(project: Path) -> None:
+    """Give a project the checkout's library, with which the extras were compiled. Build it if necessary."""
     if os.environ.get(LIBRARY_VARIABLE):  # the release's machine code would be for a library that it lacks
-        raise BuildError(f"a release takes its library from {PINS}: unset {LIBRARY_VARIABLE}")
-    with tempfile.TemporaryDirectory() as scratch:
-        library = _pinned_library(platform.machine(), Path(scratch))
-        _check_patched(library, platform.machine(), "the pinned engine", is_for_tag=is_for_tag)
-        folder = project / "src" / "wetware" / "wasm" / "packaged_engine"
-        if folder.exists():
-            shutil.rmtree(folder)
-        if library is not None:
-            folder.mkdir(parents=True)
-            shutil.copy(library.path, folder / f"{library.identity}.so")
-            say(f"the engine is wasmtime {library.version}, with the SHA-256 {library.sha256}")
-
-
-def check_pins() -> None:
-    """Raise `BuildError` unless each architecture has a pinned library with all known patches."""
-    for machine in MACHINES:
-        with tempfile.TemporaryDirectory() as scratch:
-            library = _pinned_library(machine, Path(scratch))
-            _check_patched(library, machine, "the pinned engine", is_for_tag=True)
+        raise BuildError(f"a release builds its own engine: unset {LIBRARY_VARIABLE}")
+    built = next((ROOT / FOLDER).glob(f"{pinned_version()}-*.so"), None)
+    _place(build_library() if built is None else inspect_library(built), project)
 
 
 def check_wheel(path: Path) -> None:
-    """Raise `BuildError` unless a wheel of wetware has a patched library. A rehearsal may have built it."""
+    """Raise `BuildError` unless a wheel of wetware has the pinned library."""
     with zipfile.ZipFile(path) as wheel, tempfile.TemporaryDirectory() as scratch:
         names = [name for name in wheel.namelist() if re.search(r"/packaged_engine/.+\.so$", name)]
-        library = inspect_library(Path(wheel.extract(names[0], scratch))) if names else None
-    machine = next((each for each in MACHINES if each in path.name), platform.machine())
-    _check_patched(library, machine, f"the engine of {path.name}", is_for_tag=True)
-
-
-def _pinned_library(machine: str, scratch: Path) -> EngineLibrary | None:
-    pins = tomllib.loads(PINS.read_text(encoding="utf-8"))
-    for name, pin in pins.items():
-        if name not in MACHINES or set(pin) != {"url", "sha256"}:
-            raise BuildError(f"{PINS}: invalid entry {name}: give url and sha256 for one of {MACHINES}")
-    if (pin := pins.get(machine)) is None:
-        return None
-    return inspect_library(_download_library(pin["url"], pin["sha256"], scratch))
-
-
-def _check_patched(library: EngineLibrary | None, machine: str, subject: str, *, is_for_tag: bool) -> None:
-    """Refuse an engine that lacks a known patch, or only warn of it in a rehearsal.
-
-    Without a library of its own, a wheel would use that of any version of the Python package.
-    """
-    if library is not None and library.is_patched:
-        return
-    found = "missing" if library is None else f"wasmtime {library.version}"
-    release = f"v{MIN_PATCHED_VERSION}"
-    problem = (
-        f"{subject} for {machine} is {found}, but a release needs wasmtime {MIN_PATCHED_VERSION} or a later "
-        f'patch: in {PINS}, add the table [{machine}] with url = "{UPSTREAM}/releases/download/{release}/'
-        f"wasmtime-{release}-{machine}-linux-c-api.tar.xz\" and that archive's sha256, and build again"
-    )
-    if is_for_tag:
-        raise BuildError(problem)
-    say(f"warning: {problem}")
-
-
-def _download_library(url: str, sha256: str, folder: Path) -> Path:
-    """Download a library, or upstream's archive with one, and return the library's file."""
-    path = folder / url.rpartition("/")[2]
-    with urlopen(url, timeout=TIMEOUT_SECONDS) as response:  # noqa: S310 - a `file:` URL is fine too
-        path.write_bytes(response.read())
-    if (found := sha256_of(path)) != sha256:
-        raise BuildError(f"{url} has the SHA-256 {found}, not {sha256}: check the file and {PINS}")
-    if not tarfile.is_tarfile(path):
-        return path
-    with tarfile.open(path) as archive:
-        for entry in archive:
-            if Path(entry.name).parts[1:] == ("lib", "libwasmtime.so") and (
-                file := archive.extractfile(entry)
-            ):
-                (library := folder / "libwasmtime.so").write_bytes(file.read())
-                return library
-    raise BuildError(f"{url} has no lib/libwasmtime.so: pin the archive whose name ends in c-api.tar.xz")
+        found = inspect_library(Path(wheel.extract(names[0], scratch))).version if names else "missing"
+    if found != pinned_version():
+        raise BuildError(
+            f"the engine of {path.name} is {found}, but a release needs wasmtime {pinned_version()}: "
+            f"run `{BUILD_COMMAND}`, and build the extras and the wheel again"
+        )
 
 
 def check_for_patch(repository: str = UPSTREAM) -> None:
-    """Raise `BuildError` if upstream has a newer release in the series of the library in use."""
-    used = inspect_library(Path(current_library().path)).version
+    """Raise `BuildError` if upstream has a newer release in the pinned series."""
+    used = pinned_version()
     command = "git", "ls-remote", "--tags", repository, f"v{used.partition('.')[0]}.*"
     tags = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_SECONDS, check=False)
     if not (versions := re.findall(r"(?m)/v(\d+\.\d+\.\d+)$", tags.stdout)):
         raise BuildError(f"cannot list the releases of {repository}: try again")
     newest = max(used, *versions, key=lambda version: [*map(int, version.split("."))])
     if newest != used:
-        raise BuildError(f"wasmtime {newest} is released, but wetware uses {used}: pin it in {PINS}")
+        raise BuildError(f"wasmtime {newest} is released, but wetware uses {used}: pin it in {CRATE}")
     say(f"wasmtime {used} is the newest release of its series")
 
 
 if __name__ == "__main__":
     with exit_on_failure(LocalError, subprocess.TimeoutExpired):
-        check_for_patch()
+        if sys.argv[1:] == ["--check"]:
+            check_for_patch()
+        else:
+            build_library()

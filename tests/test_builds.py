@@ -118,7 +118,7 @@ def test_wheel_without_the_interpreter_is_built_only_on_request(monkeypatch, lib
     def build():
         included = {}
         try:
-            hook.initialize("standard", {"force_include": included})
+            hook.initialize("standard", {"force_include": included, "artifacts": []})
         finally:
             hook.finalize("standard", {}, "")
         return set(included.values())

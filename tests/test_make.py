@@ -357,7 +357,7 @@ def test_engine_version_can_be_overridden(make):
     assert '"wasmtime",' in make.with_engine("", *texts)[0]
     pyproject, library = make.with_engine("77.0.1", *texts)
     assert '"wasmtime==77.0.1",' in pyproject
-    assert "SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 77\n" in library
+    assert 'SUPPORTED_SERIES: Final = {77: Series("77.0.1", "9999-12-31"),\n' in library
     with pytest.raises(make.StepError, match="not found"):
         make.with_engine("77.0.1", texts[0], "")
 

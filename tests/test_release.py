@@ -99,7 +99,6 @@ def test_tag_of_another_version_is_refused(tmp_path):
 def test_publishing_attaches_the_files_of_this_version_with_their_checksums(tmp_path, monkeypatch):
     calls = []
     monkeypatch.setattr(release, "call", lambda *command, **_: calls.append(command))
-    monkeypatch.setattr(release, "check_pins", lambda: None)
     add_wheels(tmp_path, "x86_64", GROUPS)
     zipfile.ZipFile(tmp_path / f"wetware-docs-{wetware.__version__}.zip", "w").close()
     files = sorted(tmp_path.iterdir())

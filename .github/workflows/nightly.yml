@@ -1,4 +1,5 @@
-# Runs all suites but the quick one, and the engine's tests with the newest wasmtime. Reports its patches.
+# Runs all suites but the quick one on the built engine, and the engine's tests with wasmtime's newest Python
+# package. Reports wasmtime's patches.
 name: nightly
 
 on:
@@ -10,6 +11,9 @@ permissions:
   contents: read
 
 jobs:
+  engine:
+    uses: ./.github/workflows/engine.yml
+
   commands:
     runs-on: ubuntu-24.04
     outputs:
@@ -30,7 +34,7 @@ jobs:
               print("all=" + json.dumps([*(f"slow {name}" for name in names), "soak", "upstream"]), file=output)
 
   slow:
-    needs: commands
+    needs: [commands, engine]
     strategy:
       fail-fast: false
       matrix:
@@ -47,6 +51,7 @@ jobs:
       - uses: ./.github/actions/test-container
         with:
           packages: binaryen mariadb-server-core mmdebstrap prometheus qemu-user
+      - uses: ./.github/actions/built-engine
       - if: matrix.command == 'upstream'
         uses: actions/checkout@v7
         with:
@@ -62,6 +67,7 @@ jobs:
           if-no-files-found: ignore
 
   packages: # these suites skip the tests of every extra that is not installed
+    needs: engine
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     container: # scipy is built with Python 3.14
@@ -71,6 +77,7 @@ jobs:
       - uses: actions/checkout@v7
       # git and wetware's cache refuse folders of another user.
       - run: chown root "$HOME" /__w "$(dirname "$GITHUB_WORKSPACE")" "$GITHUB_WORKSPACE" && chown -R root .git
+      - uses: ./.github/actions/built-engine
       - name: Install the programs that recipes need
         run: |
           apt-get update
@@ -98,16 +105,12 @@ jobs:
       - run: python3 make.py newest
 
   patches: # fails if wasmtime has a newer patch than a release would have
-    strategy:
-      fail-fast: false
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
-      - run: python3 make.py release engine
-      - run: .venv/bin/python native/release_engine.py
+      - run: python3 make.py setup
+      - run: .venv/bin/python native/release_engine.py --check

@@ -14,7 +14,11 @@ env: # a library that is released after the commit cannot fail its checks
   PIP_UPLOADED_PRIOR_TO: ${{ github.event.head_commit.timestamp }}
 
 jobs:
+  engine:
+    uses: ./.github/workflows/engine.yml
+
   checks: # with fixed seeds and without other projects' branches, unlike the nightly workflow
+    needs: engine
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
@@ -24,13 +28,14 @@ jobs:
       - uses: ./.github/actions/toolchains
       - if: github.event_name == 'push'
         run: python3 make.py release check -- --tag "$GITHUB_REF_NAME"
-      - run: python3 make.py release engine
+      - uses: ./.github/actions/built-engine
       - run: python3 make.py test --no-rerun
       - run: python3 make.py integration --no-rerun
       - run: python3 make.py compiled --no-rerun
       - run: python3 make.py compiled --no-rerun -- --integration
 
   extras:
+    needs: engine
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -41,7 +46,7 @@ jobs:
         with:
           python-version-file: .python-version
       - run: sudo apt-get update && sudo apt-get install --yes f2c gcc make patch perl pkg-config
-      - run: python3 make.py release engine
+      - uses: ./.github/actions/built-engine
       - run: rustup toolchain install 1.100 --target wasm32-unknown-emscripten && rustup default 1.100
       - run: python3 make.py data all -- --portable
       - run: python3 make.py slow native --no-rerun --minutes 0 -- -k test_installed_extras
@@ -51,6 +56,7 @@ jobs:
           path: dist/wetware_*.whl
 
   gate:
+    needs: engine
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container: # as for the integration job in tests.yml
@@ -61,7 +67,7 @@ jobs:
         with:
           fetch-depth: 0 # the compatibility tests check out earlier commits
       - uses: ./.github/actions/test-container
-      - run: python3 make.py release engine
+      - uses: ./.github/actions/built-engine
       - run: python3 make.py gate --no-rerun
 
   source: # lists the extras of both architectures, so that all wheels have the same interpreter
@@ -73,7 +79,7 @@ jobs:
         with:
           python-version-file: .python-version
       - uses: actions/download-artifact@v8
-        with: {path: dist, merge-multiple: true}
+        with: {pattern: "{extras-*,wetware-*,site}", path: dist, merge-multiple: true}
       - run: python3 make.py release source site
       - uses: actions/upload-artifact@v7
         with:
@@ -96,6 +102,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with: {pattern: "{extras-*,wetware-source}", path: dist, merge-multiple: true}
+      - uses: ./.github/actions/built-engine
       - uses: mamba-org/setup-micromamba@v3 # conda-forge's wasm-opt runs on manylinux's old glibc
         with:
           environment-name: tools
@@ -122,7 +129,8 @@ jobs:
         with:
           python-version: "3.15"
       - uses: actions/download-artifact@v8
-        with: {path: dist, merge-multiple: true}
+        with: {pattern: "{extras-*,wetware-*,site}", path: dist, merge-multiple: true}
+      - uses: ./.github/actions/built-engine
       - run: python3 make.py release image node-image
       - uses: docker/login-action@v4 # podman reads these credentials too
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
@@ -144,7 +152,7 @@ jobs:
         with:
           python-version-file: .python-version
       - uses: actions/download-artifact@v8
-        with: {path: dist, merge-multiple: true}
+        with: {pattern: "{extras-*,wetware-*,site}", path: dist, merge-multiple: true}
       - uses: docker/login-action@v4
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - run: python3 make.py release publish

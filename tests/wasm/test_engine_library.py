@@ -11,18 +11,24 @@ from pathlib import Path
 import pytest
 
 import wetware
-from wetware.cli.checks import run_check
+from wetware.cli.checks import _judge_engine, run_check
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm.compiling import compiler
 from wetware.wasm.python import data_package
 from wetware.wasm.runtime.host_code import find_host_code
 from wetware.wasm.runtime.wasi_setup import Directory
 from wetware.wasm.system import engine_library
-from wetware.wasm.system.engine_library import LIBRARY_VARIABLE, EngineLibrary, current_library
-from wetware.wasm.system.engine_library import SUPPORTED_WASMTIME_MAJOR_VERSION as SERIES
+from wetware.wasm.system.engine_library import (
+    LIBRARY_VARIABLE,
+    SUPPORTED_SERIES,
+    EngineLibrary,
+    Series,
+    current_library,
+)
 from wetware.wasm.system.helper_process import start_helper
 
 INSTALLED = current_library()
+SERIES, NEWEST = int(INSTALLED.version.partition(".")[0]), max(SUPPORTED_SERIES)
 SELECTED = os.environ.get(LIBRARY_VARIABLE, "")  # the suite may run on a patched engine
 PATCH = f"{SERIES}.0.9"
 MESSAGE = "machine code from other libraries is compiled again"
@@ -79,7 +85,8 @@ def patched(selected):
 @pytest.mark.parametrize(
     ("create", "problem"),
     [
-        (lambda path: path.write_bytes(stub(f"{SERIES + 1}.0.0")), f"version is {SERIES + 1}.0.0"),
+        (lambda path: path.write_bytes(stub(f"{NEWEST + 1}.0.0")), f"version is {NEWEST + 1}.0.0"),
+        (lambda path: path.write_bytes(stub(f"{min(SUPPORTED_SERIES) - 1}.0.0")), r"version is \d+.0.0"),
         (lambda path: path.write_bytes(stub(f"{SERIES}0.0.0")), f"version is {SERIES}0.0.0"),
         (lambda path: path.write_bytes(stub("")), "version is unknown"),
         (lambda path: path.write_bytes(b"!<arch>\n" + stub(PATCH)), "not a shared library"),
@@ -186,7 +193,8 @@ for _ in range(2):
 @pytest.mark.slow
 def test_doctor_shows_the_library_or_why_it_cannot_be_loaded(patched):
     script = "from wetware.cli.checks import run_check; it = run_check('engine'); print(it.state, it.found)"
-    script = f"import {engine_library.__name__} as it; it.END_OF_SUPPORT = '9999-12-31'; {script}"
+    supported = f"it.SUPPORTED_SERIES[{SERIES}] = it.Series('{PATCH}', '9999-12-31')"
+    script = f"import {engine_library.__name__} as it; {supported}; {script}"
     content = patched.read_bytes()
     shown = f"ok wasmtime {PATCH} runs programs ({patched}, SHA-256 {hashlib.sha256(content).hexdigest()})"
     assert python("-c", script).stdout == f"{shown}; its series gets security fixes until 9999-12-31\n"
@@ -201,8 +209,8 @@ def test_doctor_shows_the_library_or_why_it_cannot_be_loaded(patched):
 @pytest.mark.slow
 @pytest.mark.parametrize("source", ["_packaged_library", "_python_packages_library"])
 def test_doctor_reports_a_newer_library_that_is_not_used(tmp_path, monkeypatch, source):
-    monkeypatch.setattr(engine_library, "END_OF_SUPPORT", "9999-12-31")
-    monkeypatch.setattr(engine_library, "MIN_PATCHED_VERSION", f"{SERIES}.0.0")
+    monkeypatch.setitem(SUPPORTED_SERIES, SERIES, Series(f"{SERIES}.0.0", "9999-12-31"))
+    monkeypatch.setattr(engine_library, "_packaged_library", lambda: None)
     other = tmp_path / "other.so"
     monkeypatch.setattr(engine_library, source, lambda: EngineLibrary(str(other), f"{SERIES}.99.0", "", ""))
     other.write_bytes(stub(f"{SERIES}.0.0"))  # the content decides, not the package's version
@@ -213,11 +221,23 @@ def test_doctor_reports_a_newer_library_that_is_not_used(tmp_path, monkeypatch, 
 
 
 def test_doctor_advises_on_an_unpatched_engine_and_on_the_end_of_support(monkeypatch):
-    monkeypatch.setattr(engine_library, "MIN_PATCHED_VERSION", f"{SERIES}.98.10")
-    monkeypatch.setattr(engine_library, "END_OF_SUPPORT", "2000-01-01")
+    monkeypatch.setitem(SUPPORTED_SERIES, SERIES, Series(f"{SERIES}.98.10", "2000-01-01"))
+    monkeypatch.setattr(engine_library, "_packaged_library", lambda: None)
     finding = run_check("engine")
     assert finding.state == "missing"  # so the exit code is 0
     assert f"lacks the security fixes of {SERIES}.98.10" in finding.found
     assert "no security fixes since 2000-01-01" in finding.found
-    for step in f"download wasmtime-v{SERIES}.98.10-", f"set {LIBRARY_VARIABLE}", "upgrade wetware":
+    for step in "`python3 make.py engine`", "run no untrusted code":
         assert step in finding.todo
+
+
+@pytest.mark.parametrize("series", SUPPORTED_SERIES)
+def test_each_series_is_accepted_and_only_the_end_of_the_newest_needs_an_upgrade(
+    selected, monkeypatch, series
+):
+    monkeypatch.setattr(engine_library, "newer_installed_library", lambda _used: None)
+    selected.write_bytes(stub(SUPPORTED_SERIES[series].min_patched))
+    assert _judge_engine(current_library(), SUPPORTED_SERIES[series].end_of_support)[0] == "ok"
+    state, _, todo = _judge_engine(current_library(), "9999-12-31")
+    assert (state, "upgrade wetware" in todo) == ("missing", series == NEWEST)
+    assert ("make.py engine" in todo) == (series != NEWEST)

@@ -11,7 +11,6 @@ Conventions:
 from __future__ import annotations
 
 import ctypes
-import os
 import shutil
 import socket
 import sys
@@ -39,7 +38,6 @@ Outcome = tuple[State, str, str]
 """The state, description and remedy of a finding."""
 
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
-_ENGINE_RELEASES: Final = "https://github.com/bytecodealliance/wasmtime/releases"
 MIN_FREE_BYTES: Final = 1 << 30
 MIN_OPEN_FILES: Final = 1024
 MIN_PROCESSES: Final = 1000
@@ -142,32 +140,31 @@ def _check_engine() -> Outcome:
 def _judge_engine(library: EngineLibrary, today: str) -> Outcome:
     """Give advice on an engine that works. It is never "wrong", on which `ww doctor` would exit with 1."""
     from wetware.wasm.system.engine_library import (
-        END_OF_SUPPORT,
+        BUILD_COMMAND,
         LIBRARY_VARIABLE,
-        MIN_PATCHED_VERSION,
+        SUPPORTED_SERIES,
         newer_installed_library,
     )
 
     found = f"wasmtime {library.version} runs programs ({library.path}, SHA-256 {library.sha256})"
     problems = []
     remedies = []
-    newer = newer_installed_library(library)
-    if newer is not None and (newer.is_patched or library.is_patched):
+    build = f"run `{BUILD_COMMAND}` in wetware's checkout and install it again, or use a release's wheel"
+    newer, series = newer_installed_library(library), library.series
+    if newer is not None and newer.is_patched:
         problems.append(f"{newer.version} is installed")
         remedies.append(f"set {LIBRARY_VARIABLE}={newer.path}")
     elif not library.is_patched:
-        archive = f"wasmtime-v{MIN_PATCHED_VERSION}-{os.uname().machine}-linux-c-api.tar.xz"
-        problems.append(f"it lacks the security fixes of {MIN_PATCHED_VERSION}")
-        remedies.append(
-            f"download {archive} or a later patch from {_ENGINE_RELEASES}, unpack it, set "
-            f"{LIBRARY_VARIABLE} to the absolute path of its lib/libwasmtime.so, and restart the node"
-        )
-    if today > END_OF_SUPPORT:
-        problems.append(f"its series has had no security fixes since {END_OF_SUPPORT}")
-        remedies.append('upgrade wetware, and until then run no untrusted code with isolation="shared"')
+        problems.append(f"it lacks the security fixes of {series.min_patched}")
+        remedies.append(build)
+    if today > series.end_of_support:
+        problems.append(f"its series has had no security fixes since {series.end_of_support}")
+        if series is SUPPORTED_SERIES[max(SUPPORTED_SERIES)]:
+            remedies.append("upgrade wetware")
+        remedies = [*(remedies or [build]), 'until then, run no untrusted code with isolation="shared"']
     if problems:
         return "missing", f"{found}, but {', and '.join(problems)}", "; ".join(remedies)
-    return "ok", f"{found}; its series gets security fixes until {END_OF_SUPPORT}", ""
+    return "ok", f"{found}; its series gets security fixes until {series.end_of_support}", ""
 
 
 def _check_isolation() -> Outcome:

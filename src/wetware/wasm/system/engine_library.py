@@ -1,8 +1,8 @@
-"""Chooses wasmtime's C library: the operator's, else the one in wetware's wheel, else the Python package's.
+"""Chooses wasmtime's C library: the operator's, else the one built for wetware, else the Python package's.
 
 Invariants:
 
-1. A library of another series is refused before it is loaded: `unsafe/capi.py` has the layouts of one series.
+1. A library of another series is refused before it is loaded: `unsafe/capi.py` has the layouts of only these.
 2. A process chooses once, and its helpers adopt that choice. If the file changes, nothing more loads it.
 3. The name of all stored machine code depends on the library that has compiled it. wasmtime itself accepts
    code from its whole series, so a patch of its compiler would otherwise have no effect.
@@ -25,14 +25,27 @@ from typing import Final, NamedTuple
 from wetware.errors import BrokenError, LocalError
 from wetware.systems import unsupported_system_error
 
-SUPPORTED_WASMTIME_MAJOR_VERSION: Final = 51
-MIN_PATCHED_VERSION: Final = "51.0.2"
-"""The lowest version with all security fixes that were known at this release of wetware."""
-END_OF_SUPPORT: Final = "2027-01-20"
-"""The last day on which this series gets fixes. wasmtime supports a series for two months."""
+
+class Series(NamedTuple):
+    """A major version of wasmtime.
+
+    Attributes:
+        min_patched: The lowest version with all security fixes that were known at this release of wetware.
+        end_of_support: The last day on which it gets fixes. wasmtime supports a series for two months.
+    """
+
+    min_patched: str
+    end_of_support: str
+
+
+SUPPORTED_SERIES: Final = {
+    51: Series("51.0.2", "2027-01-20"),  # that of the Python package
+    52: Series("52.0.1", "2027-02-20"),  # that of `native/engine`
+}
+BUILD_COMMAND: Final = "python3 make.py engine"
 LIBRARY_VARIABLE: Final = "WW_WASMTIME_LIBRARY"
 PACKAGED_ENGINE_DIRECTORY: Final = Path(__file__).parents[1] / "packaged_engine"
-"""The folder in which a release can have a library, named `VERSION-SHA256.so`."""
+"""The folder into which that command and a release put a library, named `VERSION-SHA256.so`."""
 
 _VERSION_PATTERN: Final = rb"\nversion: (\d+\.\d+\.\d+)\n\nThis is a bug in Wasmtime"
 """The C API has no function for the version, but this message of the library contains it."""
@@ -59,9 +72,14 @@ class EngineLibrary(NamedTuple):
         return f"{self.version}-{self.sha256}" if self.sha256 else self.version
 
     @property
+    def series(self) -> Series:
+        """What is known about its major version."""
+        return SUPPORTED_SERIES[_numbers(self.version)[0]]
+
+    @property
     def is_patched(self) -> bool:
-        """Whether it is at least `MIN_PATCHED_VERSION`."""
-        return _numbers(self.version) >= _numbers(MIN_PATCHED_VERSION)
+        """Whether it has all known security fixes."""
+        return _numbers(self.version) >= _numbers(self.series.min_patched)
 
     @property
     def code_suffix(self) -> str:
@@ -118,7 +136,7 @@ def inspect_library(path: Path) -> EngineLibrary:
 
 
 def newer_installed_library(used: EngineLibrary) -> EngineLibrary | None:
-    """Return the newest installed library, if it has a later patch than `used`."""
+    """Return the newest installed library, if it is newer than `used`."""
     libraries = [used]
     for find in _packaged_library, _python_packages_library:
         with contextlib.suppress(LocalError):
@@ -132,7 +150,7 @@ def unusable_library_error(path: str | Path, problem: object) -> LocalError:
     """Return the error for a file that cannot be the engine."""
     return LocalError(
         f"cannot use {path} as the engine: {problem}; unpack the C API of wasmtime "
-        f"{SUPPORTED_WASMTIME_MAJOR_VERSION}.x for {os.uname().machine}, and set {LIBRARY_VARIABLE} to the "
+        f"{max(SUPPORTED_SERIES)}.x for {os.uname().machine}, and set {LIBRARY_VARIABLE} to the "
         "absolute path of its lib/libwasmtime.so"
     )
 
@@ -167,7 +185,7 @@ def _python_packages_library() -> EngineLibrary:
             if not _is_supported(match[1]):
                 raise LocalError(
                     f"wasmtime {match[1]} is installed, but wetware needs "
-                    f"{SUPPORTED_WASMTIME_MAJOR_VERSION}.x; reinstall wetware"
+                    f"{' or '.join(f'{major}.x' for major in SUPPORTED_SERIES)}; reinstall wetware"
                 )
             return EngineLibrary(str(path), match[1], "", _stamp(path))
     raise LocalError("the installed wasmtime package has no version metadata; reinstall it from its wheel")
@@ -178,7 +196,7 @@ def _numbers(version: str) -> list[int]:
 
 
 def _is_supported(version: str) -> bool:
-    return version.startswith(f"{SUPPORTED_WASMTIME_MAJOR_VERSION}.")
+    return version.startswith(tuple(f"{major}." for major in SUPPORTED_SERIES))
 
 
 def _stamp(path: Path) -> str:

@@ -9,11 +9,11 @@ Invariants:
    releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
    code, compile, or free.
 4. The library (`system/engine_library.py`) is loaded without the `wasmtime` package, whose wrappers take 20
-   ms to import and do not cover the async API. The struct layouts below are those of one major version, so
-   the version is pinned, and checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and
+   ms to import and do not cover the async API. The struct layouts below are those of the supported major
+   versions, which is checked at load time. `tests/wasm/test_unsafe_code.py` compares the layouts and
    the functions' types with the declarations that the installed wheel has generated from its headers.
 
-Source: the headers of wasmtime 51 (`wasmtime.h`, `wasmtime/async.h`, `wasmtime/val.h`, `wasmtime/extern.h`).
+Source: the headers of wasmtime 51 and 52 (`wasmtime.h`, `wasmtime/{async,val,extern}.h`).
 """
 
 from __future__ import annotations
