@@ -1,10 +1,13 @@
 """Builds the library whose functions replace slow ones in the interpreter: zlib, and parts of libc.
 
+It is also the module `_optimized`, with the hash of strings (`string_hash.c`).
+
 Run `python native/optimized.py`, and commit src/wetware/wasm/python/optimized.library.
 """
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import tarfile
 import tempfile
@@ -41,9 +44,14 @@ def main() -> None:
         *(f"-D{each}={EXPORT_PREFIX}{each}" for each in ZLIB_FUNCTIONS),
     ]
     exports = [f"--export={EXPORT_PREFIX}{name}" for name in (*ZLIB_FUNCTIONS, *LIBC_FUNCTIONS)]
+    exports.append("--export=__wasm_call_ctors")
     with tempfile.TemporaryDirectory() as scratch, tarfile.open(archive) as files:
         files.extractall(scratch, filter="data")
         (zlib,) = Path(scratch).iterdir()
+        shutil.unpack_archive(HERE / "python-headers.tar.xz", headers := Path(scratch, "python"))
+        shutil.copy(HERE / "pyconfig.h", headers)
+        python = "-std=c23", "-DNDEBUG", f"-I{headers}"
+        zig("cc", *flags, *python, "-c", HERE / "string_hash.c", "-o", zlib / "string_hash.o")
         subprocess.run(["patch", "-p1", "--input", HERE / "zlib-vectors.patch"], cwd=zlib, check=True)  # noqa: S607 - from PATH
         for source in (HERE / "vector_memory.c", *(zlib / f"{name}.c" for name in ZLIB_SOURCES)):
             zig("cc", *flags, "-c", source, "-o", zlib / f"{source.stem}.o")

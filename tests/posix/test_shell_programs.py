@@ -238,13 +238,15 @@ async def test_settings_that_cannot_apply_cause_a_warning(session):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("isolation", "in_snippet"), [("shared", True), ("process", False)])
-async def test_hash_seed_other_than_0_causes_a_warning_outside_the_captured_output(isolation, in_snippet):
+async def test_each_python_command_has_its_own_hash_secret_unless_it_gives_a_seed(isolation, in_snippet):
+    script = (
+        """for n in '' '' random random 0 0 7; do PYTHONHASHSEED=$n python -c 'print(hash("q!z"))'; done"""
+    )
+    snippet = f"import subprocess; print(subprocess.getoutput({script!r}))"
     async with Node() as node, node.interpreter(isolation=isolation) as session:
-        for seeds, warnings in ("0 0", 0), ("random", 1), ("8 9", 0):
-            script = f"for n in {seeds}; do PYTHONHASHSEED=$n python -c pass 2>&1; done"
-            snippet = f"import subprocess; print(end=subprocess.getoutput({script!r}))"
-            result = await (session.run(snippet) if in_snippet else session.commands.run(script))
-            assert (result.ok, result.stdout, result.stderr.count("PYTHONHASHSEED")) == (True, "", warnings)
+        result = await (session.run(snippet) if in_snippet else session.commands.run(script))
+    hashes = result.stdout.split()
+    assert ([hashes.index(each) for each in hashes], result.stderr) == ([0, 1, 2, 3, 4, 4, 6], "")
 
 
 @pytest.mark.slow

@@ -7,7 +7,6 @@ from kept_cluster import kept_cluster, new_sandbox, sandboxes_of
 from old_guest import AS_IF_OLD
 
 from wetware import Node
-from wetware.base.hash_seed import SEED_WARNING, log_seed_warning
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, OTHER_MODE_NIGHTLY]
 
@@ -33,20 +32,3 @@ async def test_old_kept_sandbox_gets_the_changed_variables_of_its_template(tmp_p
             await box.pause()
             cluster.templates[""] = {"env": {"MODE": given}}
             assert ((await box.run(READ_AND_CHANGE)).value, box.notice[-7:]) == (expected, notice)
-
-
-async def test_hashes_are_repeatable_and_a_seed_other_than_0_causes_a_warning(tmp_path, caplog):
-    log_seed_warning.cache_clear()
-    source = (
-        "import subprocess; subprocess.call(['python', '-c', 'print(hash(chr(97)))']); print(hash(chr(97)))"
-    )
-    async with kept_cluster(tmp_path) as cluster:
-        hashes = set()
-        for seed, isolation, warnings in ("0", "process", 0), ("7", "shared", 1), ("8", "shared", 1):
-            result = await cluster.nodes[0].run(source, env={"PYTHONHASHSEED": seed}, isolation=isolation)
-            assert (result.stderr, caplog.text.count(SEED_WARNING)) == ("", warnings)
-            hashes.update(result.stdout.split())
-        assert len(hashes) == 1
-        box = await new_sandbox(await sandboxes_of(cluster), env={"PYTHONHASHSEED": "7"})
-        await box.run("1")
-        assert SEED_WARNING in box.notice

@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, Protocol, TypeVar
 
-from wetware.base.hash_seed import asks_for_hash_seed, log_seed_warning
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -83,8 +82,6 @@ def _is_env(given: object) -> bool:
             raise LocalError(
                 f"invalid env[{name!r:.60}] of type {type(value).__name__}: use a Unicode string without NUL"
             )
-    if asks_for_hash_seed(given):
-        log_seed_warning()
     return True
 
 

@@ -67,9 +67,10 @@ class EmbeddedDeployer:
             await create()
             if name in self._current and self._current[name][0] == deployment:
                 return
+            keys = ClassKeys(self.hosts.me, name)
+            options = await self.hosts.seeded(options, keys)
             launch = partial(self._launch, await self._node.load(deployment.program), options)
             replica = ReadyReplica(0, self.hosts.me, next(self._fences), 0)
-            keys = ClassKeys(self.hosts.me, name)
             new = self.hosts.run_class(keys, replica.run, deployment.settings, grants, seconds, launch)
             self._running.add(new)
             try:

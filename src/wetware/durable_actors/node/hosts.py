@@ -33,9 +33,11 @@ from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Space
 from wetware.kv.internal_records import InternalRecords
+from wetware.spawn.options import Options, changed
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.core.replicas import SERVICE_KEY
 from wetware.work.node.clock_watch import ClockWatch
+from wetware.work.node.hash_seeds import HashSeeds
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
@@ -103,6 +105,12 @@ class Hosts:
     def records(self, account: str) -> AccountRecords:
         """Return an account's records."""
         return AccountRecords(self.service, account, partial(self._quota, account), self._is_upgraded)
+
+    async def seeded(self, options: Options, keys: ClassKeys) -> Options:
+        """Return the options of a class's process, with the hash seed that all its processes share."""
+        store = self._store.with_space(Space.FINISH)  # a class must also start if the store is full
+        seeds = HashSeeds(store.get, lambda expect, put: store.commit(expect=expect, put=put))
+        return changed(options, env={**(options.env or {}), **await seeds.variables(keys.prefix)})
 
     def release(self, account: str, receipts: Sequence[str], size: int = 0) -> None:
         """See `Transport`."""

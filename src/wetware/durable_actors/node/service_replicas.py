@@ -25,7 +25,7 @@ from wetware.work.node.names import resolve_spec
 from wetware.work.stored_spec import read_stored_spec
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from wetware.durable_actors.node.hosts import Hosts, RunningClass
     from wetware.durable_actors.node.turn_process import TurnCalls
@@ -67,17 +67,21 @@ class ServiceReplicas:
             # `resolve_spec` sees neither the grants of actors, nor the one that a class has on itself.
             label = combined_label(options.isolation_label, replica.place.name, stored)
             others = changed(others, isolation_label=label)
+        keys = ClassKeys(replica.place.account, checked_class_name(replica.place.name))
         return self._hosts.run_class(
-            ClassKeys(replica.place.account, checked_class_name(replica.place.name)),
+            keys,
             RunId(replica.place.key_as_int, replica.fence),
             ClassSettings.read(replica.version.actor),
             actors,
             DEFAULT_CALL_TIMEOUT_SECONDS if timeout is None else timeout,
-            partial(_launch, replica, others),
+            partial(_launch, replica, partial(self._hosts.seeded, others, keys)),
         )
 
 
-async def _launch(replica: StartedReplica, stored: Options, calls: TurnCalls) -> Launched:
+async def _launch(
+    replica: StartedReplica, seeded: Callable[[], Awaitable[Options]], calls: TurnCalls
+) -> Launched:
+    stored = await seeded()
     options = await resolve_spec(replica.session, stored, calls.next_key, job_account=replica.place.account)
     options = changed(
         options,

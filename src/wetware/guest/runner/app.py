@@ -7,8 +7,8 @@ Invariants:
 
 1. The standard library and the SDK are compiled at build time and stored in the snapshot, so a process needs
    no file system to import them.
-2. Per-process state is created by `run`, never earlier: for example, `random` is seeded there. The `hash`
-   seed cannot be changed later, so it is the same in all processes.
+2. Per-process state is created by `run`, never earlier: for example, `random` is seeded there, and the hash
+   of strings gets its secret. A string that was hashed before has the same hash in all processes.
 3. A program ends as in standard Python: with an exit code, a traceback on standard error, its `atexit`
    functions run, and its streams flushed.
 """
@@ -197,6 +197,7 @@ from wetware.guest.runner import (  # noqa: E402
     plot_settings,
     preload,
     ready_modules,
+    seeding,
     site_packages,
     time_format,
     time_zone,
@@ -206,7 +207,6 @@ from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.package_patches import STANDARD_LIBRARY_PATCHES, has_patch, patching  # noqa: E402
 from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
-from wetware.guest.runner.seeding import seed_generators  # noqa: E402
 
 _RUNNER_FILENAME = _compile_directory.__code__.co_filename
 _INTERRUPTED_EXIT_CODE = 130
@@ -400,7 +400,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(loader.root)
         if imports:
-            seed_generators()
+            seeding.seed_generators()
             preload.import_all(imports)
             preload.record_packages(own - SNAPSHOT_IMPORTER.modules.keys() - sys.stdlib_module_names)
             plot_settings.read_at_first_import()
@@ -437,7 +437,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         """
         if not _loaded_programs:
             return 1, True
-        seed_generators()
+        seeding.seed_process(environment)
         hints.set_hint_audience(reader)
         if serve == RUN_AS_COMMAND:
             return _run_to_outcome(partial(python_command.main, SNAPSHOT_IMPORTER, _loaded_programs[0]))
@@ -584,6 +584,7 @@ def _finish_building() -> None:
     os.environ.clear()
     os.environ["HOME"] = "/"
     open_output()
+    seeding.end_build()
     _freeze_heap()
 
 

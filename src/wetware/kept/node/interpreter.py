@@ -9,7 +9,6 @@ from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from wetware.base.hash_seed import SEED_WARNING, asks_for_hash_seed
 from wetware.base.keyword_arguments import to_seconds
 from wetware.errors import BrokenError, WetwareError
 from wetware.kept.node.steps import Steps
@@ -230,9 +229,9 @@ class Launcher:
         running, _ = await launcher.launch(origin._replace(start=start))
         spawner.process.work = work
         running.steps.streams.exit.add_done_callback(partial(_free_start, spawner.process))
-        problems = [SEED_WARNING] if asks_for_hash_seed(spawner.env) else []
+        problems = []
         if ignored := ", ".join(sorted(record.overrides.keys() & secrets.keys())):
-            problems.insert(0, f"The template's secrets take precedence over these variables: {ignored}.")
+            problems.append(f"The template's secrets take precedence over these variables: {ignored}.")
         return (running, start), Terms(
             idle=idle if record.idle is None else min(idle, record.idle),
             steps=Steps(running.steps.meter.limits, spawner.process, caps_commands=stored.has_deadline),

@@ -47,7 +47,7 @@ __all__ = [
 TABLE_ELEMENT_BYTES = 8
 FREE_INSTANCE_BYTES = 1 << 20
 """The part of a process's instances that is not counted. The instances of most programs are smaller."""
-INTERPRETER_ALLOWANCE_BYTES = 7 << 20
+INTERPRETER_ALLOWANCE_BYTES = 9 << 20
 """The part of a Python process's memory that its limit `memory` does not count.
 
 It covers the interpreter's growth since 0.3.0, so that a limit leaves a program at least as much as it did in

@@ -16,7 +16,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.guest_protocol.process_calls import RUN_AS_COMMAND
-from wetware.base.hash_seed import SEED_VARIABLE, SEED_WARNING, asks_for_hash_seed
+from wetware.base.hash_seed import SEED_VARIABLE, WORK_SEED_VARIABLE
 from wetware.errors import LocalError
 from wetware.wasm.common.traps import EndOfProcess, trap
 from wetware.wasm.component.linkage import MAX_IMPORTED_ITEMS
@@ -100,20 +100,6 @@ def _visible_entries(process: SandboxProcess, variables: Mapping[str, str]) -> I
         yield from (f"tmp/{name}" for name, _ in process.files.list_folder("/tmp"))  # noqa: S108 - its own
 
 
-def _warn_of_hash_seed(process: SandboxProcess) -> None:
-    """Warn, once, if a process asks for a seed. For one in the sandbox's `env`, the caller was warned."""
-    sandbox, prefix = process.sandbox, f"{SEED_VARIABLE}=".encode()
-    with sandbox.lock:
-        if sandbox.has_seed_warning or not any(each.startswith(prefix) for each in process.env):
-            return
-        variables, wasi = variables_of(process.env), sandbox.root_fiber.wasi
-        is_inherited = wasi is not None and (SEED_VARIABLE, variables[SEED_VARIABLE]) in wasi.environment
-        if is_inherited or not asks_for_hash_seed(variables):
-            return
-        sandbox.has_seed_warning = True
-        report_to_user(process, f"warning: {SEED_WARNING}")
-
-
 def report_to_user(process: SandboxProcess, line: str) -> None:
     """Print a line about a process on standard error. Hold the sandbox's lock.
 
@@ -183,7 +169,14 @@ class _ChildProgram(PythonProgram):
         fiber.application = RUN_AS_COMMAND
         super().begin_instance(fiber, store)
         share_files(fiber, fiber.posix.files)
-        _warn_of_hash_seed(fiber.posix)
+
+    def _variables_at_start(self, fiber: Guest) -> list[tuple[str, str]]:
+        """Return only the seeds of its hash. The child asks for its environment later."""
+        assert fiber.posix is not None
+        root, prefix = fiber.posix.sandbox.root_fiber.wasi, f"{SEED_VARIABLE}=".encode()
+        own = variables_of([each for each in fiber.posix.env if each.startswith(prefix)])
+        inherited = () if root is None else root.environment
+        return [*own.items(), *(each for each in inherited if each[0] == WORK_SEED_VARIABLE)]
 
     def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
         # The image must belong to the original: one per sandbox would be memory that nothing pays for.

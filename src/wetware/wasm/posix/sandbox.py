@@ -93,7 +93,6 @@ class Sandbox:
 
     Attributes:
         child_limits: The limits of a subprocess's fiber, without those that apply only to the whole.
-        has_seed_warning: Whether it has warned that PYTHONHASHSEED is ignored.
     """
 
     def __init__(self, root_fiber: Fiber) -> None:
@@ -112,7 +111,6 @@ class Sandbox:
         self.is_closed = False
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
-        self.has_seed_warning = False
 
     @cached_property
     def interpreters(self) -> ChildInterpreters:

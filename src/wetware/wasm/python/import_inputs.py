@@ -17,6 +17,7 @@ from wetware.base.guest_protocol.snippet_request import (
     PLAIN_VARIABLE,
     top_entry,
 )
+from wetware.base.hash_seed import WORK_SEED_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -76,7 +77,8 @@ class ImportInputs(NamedTuple):
         """Like `match`, for a sandbox's first process."""
         directories = [each.guest for each in wasi.directories]
         variables = dict(wasi.environment)
-        if variables.get(PLAIN_VARIABLE) == "1":  # the guest keeps these three out of `os.environ`
+        variables.pop(WORK_SEED_VARIABLE, None)  # the guest keeps all these out of `os.environ`
+        if variables.get(PLAIN_VARIABLE) == "1":
             del variables[PLAIN_VARIABLE]
         if variables.get(JOB_VARIABLE) == "1":
             del variables[JOB_VARIABLE]

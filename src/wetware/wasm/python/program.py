@@ -374,9 +374,12 @@ class PythonProgram(ComponentProgramBase):
             store,
             fiber.application,
             [] if wasi is None else wasi.arguments,
-            [] if wasi is None else wasi.environment,
+            self._variables_at_start(fiber),
             _ERROR_HINT_AUDIENCE if has_input else f"{_ERROR_HINT_AUDIENCE}, no input",
         )
+
+    def _variables_at_start(self, fiber: Guest) -> Sequence[tuple[str, str]]:
+        return [] if fiber.wasi is None else fiber.wasi.environment
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the final exit reason of a process.

@@ -20,4 +20,5 @@ worker by name is postponed before its claim while there is none (`named_objects
 identity of each writable directory: `volume_bindings.py` compares it with this node's disk before a start,
 and finds the right node in the heartbeats. `current_work.py` names the work to which a new process belongs.
 `repeatable_calls.py` and `call_numbers.py` identify a task's calls, so that a repeated run has one effect.
+`hash_seeds.py` gives such a run the same order of sets.
 """

@@ -280,6 +280,9 @@ class FunctionTurn(TurnRecords):
             self._place.account,
             lambda: seconds_since_last_success(self._runs, time.time()),
         )
+        # A saved state has its secret, but its subprocesses need the seed too.
+        seed = await self._runner.hash_seeds.variables(str(self._place))
+        spec = changed(spec, env={**(spec.env or {}), **seed})
         return Session(self._spawner, spec, self._state.cid or None)
 
     async def _check_can_start(self) -> None:

@@ -35,6 +35,7 @@ class JobAttempt:
         number: the number of the attempt.
         waits: the other work that the job waits for.
         instance: see `AttemptHistory`.
+        hash_seed: the variables of `HashSeeds`.
         actors: its calls of durable actors; None if it was granted none.
         started: the start time in the job's attempt history.
         stop_reason: why the node has stopped the attempt; None if it has not.
@@ -46,6 +47,7 @@ class JobAttempt:
     ) -> None:
         self.place, self.version, self.number, self.waits = place, version, number, waits
         self.instance = ""
+        self.hash_seed: dict[str, str] = {}
         self.actors: ActorAttempt | None = None
         self.started = 0.0
         self.stop_reason: ExitReason | None = None

@@ -69,6 +69,7 @@ from wetware.work.node.attempts import (
     read_stored_attempts,
     start_attempt,
 )
+from wetware.work.node.hash_seeds import HashSeeds
 from wetware.work.node.job_attempt import JobAttempt
 from wetware.work.node.job_slots import JobSlots
 from wetware.work.node.job_waits import JobWaits
@@ -139,7 +140,8 @@ class JobRunner(TaskRunner[Job]):
         self._attempts: dict[RecordKey, JobAttempt] = {}
         self._slot_use = JobSlots(self, self._slots)
         self._node_is_stopping = False
-        self._salting: asyncio.Task[str] | None = None
+        self._salting: asyncio.Task[None] | None = None
+        self._hash_seeds = HashSeeds(claimer.read_record, claimer.write_when_possible)
 
     @property
     def free_slots(self) -> int:
@@ -229,6 +231,10 @@ class JobRunner(TaskRunner[Job]):
             await self.claimer.write_when_possible({_SALT_KEY: 0}, {_SALT_KEY: secrets.token_bytes(8)})
         return found.value.hex()
 
+    async def _create_salts(self) -> None:
+        await self._hash_seeds.load_salt()
+        await self._load_salt()
+
     async def stop(self) -> None:
         salting, self._salting = self._salting, None
         if salting is not None:
@@ -246,6 +252,7 @@ class JobRunner(TaskRunner[Job]):
     def clear_cached_records(self) -> None:
         super().clear_cached_records()
         self._queue_programs = {}
+        self._hash_seeds.forget()
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         if place.kind == QUEUE_CLAIM_KEY:
@@ -269,7 +276,7 @@ class JobRunner(TaskRunner[Job]):
             finally:
                 use = self._config_of_queue(place.queue)
                 if self._salting is None and use is not None and _needs_keys(use):
-                    self._salting = asyncio.create_task(self._load_salt())  # a backup may precede any claim
+                    self._salting = asyncio.create_task(self._create_salts())  # a backup may precede claims
                 bounds = None if use is None or use.paused else _limits_of(use)
                 self.schedule.set_queue_limits(place.queue, bounds)
                 self.end_postponement(
@@ -311,6 +318,7 @@ class JobRunner(TaskRunner[Job]):
         try:
             with task_span(place, runs) as traced:
                 node, use, options, item = await self._load_run_inputs(place, task, use)
+                attempt.hash_seed = await self._hash_seeds.variables(str(place))
                 # A label, because the process's name is its `sys.argv[0]` and selects its preloaded image.
                 with starting_child(f"job in {place.name}", attempt.number - 1):
                     result = await attempt.supervise(_run(node, use, options, item, attempt))
@@ -558,6 +566,7 @@ async def _run(
     env[JOB_INFO_VARIABLE] = json.dumps(info)
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
         env[JOB_VARIABLE] = "1"
+        env |= attempt.hash_seed  # only now, or each job would get a label and a worker of its own
     item = for_program(item, typed=bool(options.typed))
     if isinstance(use.source, str):
         options = changed(options, env=env, values={**(options.values or {}), ITEM_VARIABLE: item})
