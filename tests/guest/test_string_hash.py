@@ -62,3 +62,17 @@ async def test_saves_and_forks_keep_their_secret(tmp_path):
         (copy,) = await python.fork(1)
         async with copy:
             assert (await copy.run(HASHES)).value == expected
+
+
+@pytest.mark.slow
+async def test_workers_of_a_pool_agree_on_hashes_that_other_sandboxes_do_not_share(node):
+    source = """
+import multiprocessing
+hashes = set()
+for _ in range(2):
+    with multiprocessing.Pool(1) as pool:
+        hashes.add(pool.apply(hash, [str(7**40)]))
+list(hashes)
+"""
+    (first,), (second,) = [(await node.run(source)).value for _ in range(2)]
+    assert first != second

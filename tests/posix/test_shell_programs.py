@@ -238,7 +238,9 @@ async def test_settings_that_cannot_apply_cause_a_warning(session):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("isolation", "in_snippet"), [("shared", True), ("process", False)])
-async def test_each_python_command_has_its_own_hash_secret_unless_it_gives_a_seed(isolation, in_snippet):
+async def test_python_commands_of_a_sandbox_share_a_hash_secret_unless_they_give_a_seed(
+    isolation, in_snippet
+):
     script = (
         """for n in '' '' random random 0 0 7; do PYTHONHASHSEED=$n python -c 'print(hash("q!z"))'; done"""
     )
@@ -246,7 +248,7 @@ async def test_each_python_command_has_its_own_hash_secret_unless_it_gives_a_see
     async with Node() as node, node.interpreter(isolation=isolation) as session:
         result = await (session.run(snippet) if in_snippet else session.commands.run(script))
     hashes = result.stdout.split()
-    assert ([hashes.index(each) for each in hashes], result.stderr) == ([0, 1, 2, 3, 4, 4, 6], "")
+    assert ([hashes.index(each) for each in hashes], result.stderr) == ([0, 0, 0, 0, 4, 4, 6], "")
 
 
 @pytest.mark.slow

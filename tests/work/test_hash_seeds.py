@@ -54,6 +54,7 @@ def started(tmp_path):
 
 def only_hash(result):
     assert not result.ok
+    assert "AssertionError" not in str(result.error)
     (found,) = set(result.stdout.split())
     return int(found)
 

@@ -21,6 +21,7 @@ __all__ = ["Slot", "find_slots"]
 
 _TABLE_NAME: Final = "$imports"
 _ELEMENT_SECTION: Final = 9
+_MAX_ELEMENT_BYTES = 256 << 10
 _IN_FIRST_TABLE, _IN_NAMED_TABLE = 0, 2
 """The kinds of element segments that copy a list of functions into a table."""
 _I32_CONST, _END = 0x41, 0x0B
@@ -80,6 +81,8 @@ def _slots_filled_by(spaces: IndexSpaces, filler: CoreInstance, module: bytes) -
 
 def _read_elements(cursor: Cursor, wanted: int) -> dict[int, int]:
     """Return the functions that an element section puts into one table, by slot."""
+    if cursor.end - cursor.pos > _MAX_ELEMENT_BYTES:
+        raise UnknownDefinitionError
     found: dict[int, int] = {}
     for _ in range(cursor.read_unsigned()):
         kind = cursor.read_unsigned()

@@ -175,8 +175,8 @@ class _ChildProgram(PythonProgram):
         assert fiber.posix is not None
         root, prefix = fiber.posix.sandbox.root_fiber.wasi, f"{SEED_VARIABLE}=".encode()
         own = variables_of([each for each in fiber.posix.env if each.startswith(prefix)])
-        inherited = () if root is None else root.environment
-        return [*own.items(), *(each for each in inherited if each[0] == WORK_SEED_VARIABLE)]
+        inherited = dict(() if root is None else root.environment).get(WORK_SEED_VARIABLE)
+        return [*own.items(), (WORK_SEED_VARIABLE, inherited or fiber.posix.sandbox.hash_seed)]
 
     def _snapshot_after_load(self, fiber: Guest, name: str) -> None:
         # The image must belong to the original: one per sandbox would be memory that nothing pays for.

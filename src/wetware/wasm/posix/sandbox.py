@@ -93,6 +93,7 @@ class Sandbox:
 
     Attributes:
         child_limits: The limits of a subprocess's fiber, without those that apply only to the whole.
+        hash_seed: Shared by its Python subprocesses, so that the workers of a pool agree on hashes.
     """
 
     def __init__(self, root_fiber: Fiber) -> None:
@@ -111,6 +112,7 @@ class Sandbox:
         self.is_closed = False
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
+        self.hash_seed = os.urandom(16).hex()
 
     @cached_property
     def interpreters(self) -> ChildInterpreters:

@@ -566,6 +566,7 @@ async def _run(
     env[JOB_INFO_VARIABLE] = json.dumps(info)
     if isinstance(use.source, str) or use.suffix in (".py", ".pyz"):  # or a missing `await` would only warn
         env[JOB_VARIABLE] = "1"
+    if JOB_VARIABLE in env or is_python_program(use.source, use.suffix):
         env |= attempt.hash_seed  # only now, or each job would get a label and a worker of its own
     item = for_program(item, typed=bool(options.typed))
     if isinstance(use.source, str):
