@@ -93,7 +93,7 @@ class Sandbox:
 
     Attributes:
         child_limits: The limits of a subprocess's fiber, without those that apply only to the whole.
-        has_seed_warning: Whether it has warned that PYTHONHASHSEED is ignored.
+        hash_seed: Shared by its Python subprocesses, so that the workers of a pool agree on hashes.
     """
 
     def __init__(self, root_fiber: Fiber) -> None:
@@ -112,7 +112,7 @@ class Sandbox:
         self.is_closed = False
         self._processes = {ROOT_PID: self.root}
         self._held: dict[tuple[int, str], int] = {}
-        self.has_seed_warning = False
+        self.hash_seed = os.urandom(16).hex()
 
     @cached_property
     def interpreters(self) -> ChildInterpreters:
