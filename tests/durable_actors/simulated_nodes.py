@@ -147,7 +147,7 @@ class Methods:
         return calls.with_awaited(await self._run(turn, calls))
 
     async def _run(self, turn, calls):
-        request, seen, is_read_only = turn
+        request, seen, is_read_only, _ = turn
         world = self._world
         chance = self._chance
         name = request.arguments.decode()
@@ -339,7 +339,7 @@ class SimulatedNode:
         records = self.host.records
         with contextlib.suppress(WetwareError):
             await sweeper.sweep_receipts(records, KEYS, self.clock())
-            await sweeper.sweep_events(records, KEYS)
+            await sweeper.sweep_trimmed(records, KEYS)
             await sweeper.sweep_held_receipts(records, KEYS)
             await sweeper.sweep_locks(records, KEYS, self.host.known_locks, self.world.loop.time())
 

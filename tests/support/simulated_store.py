@@ -47,6 +47,10 @@ class SimulatedStore:
         await self._wait()
         return *self.keyspace.page(prefix, after, limit, values=values), self.keyspace.revision
 
+    async def page_back(self, prefix, before, limit):
+        await self._wait()
+        return self.keyspace.page_back(prefix, before, limit)
+
     async def measure(self, prefix):
         return await measure_by_listing(self, prefix)
 

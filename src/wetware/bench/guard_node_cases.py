@@ -151,6 +151,9 @@ class _MemoryEngine:
         del since  # the caller filters
         return *self.keyspace.page(prefix, after, limit, values=values), self.keyspace.revision
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        return self.keyspace.page_back(prefix, before, limit)
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         return await measure_by_listing(self, prefix)
 

@@ -315,7 +315,7 @@ class ActorClass:
                 return
 
     async def show(self, key: str) -> dict[str, str]:
-        """Return the `repr` of each attribute of a key. A process of the class decodes the state.
+        """Return the `repr` of a key's attributes and first rows. A process of the class decodes them.
 
         Raises `LookupError` if the key is not stored.
         """

@@ -5,7 +5,7 @@
             self.items.append(item)
             keyed.send(self.flush, delay="10s", name="flush")
 
-A call's messages, events and deletion are committed together with its state. If the method raises, none of
+A call's rows, messages, events and deletion are committed together with its state. If the method raises, none of
 them takes place.
 """
 
@@ -30,22 +30,26 @@ from wetware.errors import LocalError
 from wetware.guest.host_objects import GrantedObject
 from wetware.guest.session import granted
 from wetware.guest.turns.effects import Effects, RefusedEffectError, running_turn
+from wetware.guest.turns.rows import Rows
 from wetware.spawn.calls.keyed_view import KeyedView
 from wetware.spawn.calls.proxy_method import ProxyMethod
 
 if TYPE_CHECKING:
     from types import MethodType
 
-__all__ = ["actor", "cancel", "delete", "emit", "key", "read_only", "send", "trim"]
+__all__ = ["actor", "cancel", "delete", "emit", "key", "read_only", "rows", "send", "trim"]
 
 _Method = TypeVar("_Method")
 _MAX_KEPT_EVENTS: Final = 1 << 62
+
+rows: Final = Rows()
+"""The running key's ordered map: `await keyed.rows.get(key)`, `put`, `delete` and `scan`."""
 
 
 def read_only(method: _Method) -> _Method:
     """Mark a method that changes nothing. It sees the last commit, and does not wait for other calls.
 
-    If it changes the state, sends or emits, the call fails.
+    If it changes the state or a row, sends or emits, the call fails.
     """
     setattr(getattr(method, "__func__", method), READ_ONLY_MARK, True)
     return method
@@ -140,7 +144,7 @@ def trim(*, keep: int) -> None:
 
 
 def delete() -> None:
-    """Delete this key when the call ends: its state, its events, and its pending messages to itself."""
+    """Delete this key when the call ends: its state, rows and events, and its pending messages to itself."""
     _writing_turn("delete").is_deleted = True
 
 

@@ -529,6 +529,10 @@ class ClusterStore:
         """See `Engine.page`."""
         return await self._read(lambda engine: engine.page(prefix, after, limit, since, values=values))
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        return await self._read(lambda engine: engine.page_back(prefix, before, limit))
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""
         return await self._read(lambda engine: engine.measure(prefix))

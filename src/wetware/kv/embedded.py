@@ -307,6 +307,11 @@ class EmbeddedEngine:
         items, more = self.keyspace.page(prefix, after, limit, values=values)
         return items, more, self.keyspace.revision
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        await self.node.barrier()
+        return self.keyspace.page_back(prefix, before, limit)
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""
         await self.node.barrier()

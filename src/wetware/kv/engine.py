@@ -36,6 +36,9 @@ class Engine(Protocol):
         values.
         """
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """Return a page in descending order, and whether more follow. An empty `before` starts at the end."""
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         """Return the number of keys with `prefix`, and the bytes of those keys and their values.
 

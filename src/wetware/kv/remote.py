@@ -93,6 +93,11 @@ class RemoteEngine:
         )
         return list(map(item_from_message, response.items)), response.more, response.revision
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        response = await self._read(lambda store: store.list_back(prefix=prefix, before=before, limit=limit))
+        return list(map(item_from_message, response.items)), response.more
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""
         try:

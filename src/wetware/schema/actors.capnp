@@ -128,17 +128,30 @@ interface ActorHost {
   # Run a call if this node owns its key. It is not forwarded again.
 }
 
+interface Rows {
+  # The stored rows of one run of a method, as they were at its start. Keys are encoded, and values never empty.
+
+  get @0 (key :Text) -> (value :Data);
+
+  scan @1 (prefix :Text, after :Text, limit :UInt32, reverse :Bool)
+    -> (keys :List(Text), values :List(Data), next :Text);
+  # Return one page, in any order. `next` is the `after` of the following page, or empty at the end.
+}
+
 interface Turns {
   # What a process of a class offers to its node. It has no state between two calls.
 
   run @0 (key :Text, state :Data, lastEvent :UInt64, method :Text, arguments :Data, idempotencyKey :Text,
-          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool, storesNames :Bool)
+          hasKey :Bool, isReadOnly :Bool, isDetailed :Bool, isMessage :Bool, storesNames :Bool,
+          hasRows :Bool, rows :Rows)
     -> (reply :Reply, state :Data, isDeleted :Bool, keptEvents :Int64 = -1, events :List(Data),
-        messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool, isSpent :Bool);
+        messages :List(Outgoing), cancelled :List(Text), isAsLoaded :Bool, isSpent :Bool,
+        rowKeys :List(Text), rowValues :List(Data));
   # Call a method on the object with this state. An empty state is a new key's, or in the results, an unchanged
   # one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
   # state alone, which only has new attributes from the constructor, or was migrated. Without `storesNames`, the
   # new state must be readable for nodes of 0.5.0. With `isSpent`, the process must not get another turn.
+  # `rows` is null without `hasRows`. An empty one of the `rowValues` deletes its row.
 
   struct Outgoing {
     grant @0 :Text;

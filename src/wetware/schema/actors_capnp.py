@@ -499,6 +499,77 @@ class ActorHost_Server(_rt.Server, client=ActorHost):
         self, *, request: Request, origin: Origin, context: _rt.CallContext,
     ) -> _rt.Returns[ActorHost_CallResults, ActorHost_CallResults_Fields]: ...
 
+class Rows_GetParams(_rt.StructReader, size=(0, 1), id=0xd4df22ee4cc5c460):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Rows_GetParams_Builder"
+    key: _rt.Text = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Rows_GetParams_Fields]) -> Rows_GetParams_Builder:
+        return _rt.new_message(Rows_GetParams_Builder, fields)
+class Rows_GetParams_Builder(Rows_GetParams, _rt.StructBuilder): __slots__ = ()
+
+class Rows_GetResults(_rt.StructReader, size=(0, 1), id=0xed01778701bb3e90):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Rows_GetResults_Builder"
+    value: _rt.Data = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Rows_GetResults_Fields]) -> Rows_GetResults_Builder:
+        return _rt.new_message(Rows_GetResults_Builder, fields)
+class Rows_GetResults_Builder(Rows_GetResults, _rt.StructBuilder): __slots__ = ()
+class Rows_GetResults_Promise(_rt.PendingCall[Rows_GetResults]): __slots__ = ()
+
+class Rows_ScanParams(_rt.StructReader, size=(1, 2), id=0xf170ac4049e46eea):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Rows_ScanParams_Builder"
+    prefix: _rt.Text = _rt.at(0)
+    after: _rt.Text = _rt.at(1)
+    limit: _rt.UInt32 = _rt.at(0)
+    reverse: _rt.Bool = _rt.at(32)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Rows_ScanParams_Fields]) -> Rows_ScanParams_Builder:
+        return _rt.new_message(Rows_ScanParams_Builder, fields)
+class Rows_ScanParams_Builder(Rows_ScanParams, _rt.StructBuilder): __slots__ = ()
+
+class Rows_ScanResults(_rt.StructReader, size=(0, 3), id=0x8494db521a404eb7):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Rows_ScanResults_Builder"
+    keys: _rt.TextList = _rt.at(0)
+    values: _rt.DataList = _rt.at(1)
+    next: _rt.Text = _rt.at(2)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Rows_ScanResults_Fields]) -> Rows_ScanResults_Builder:
+        return _rt.new_message(Rows_ScanResults_Builder, fields)
+class Rows_ScanResults_Builder(Rows_ScanResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_keys: _rt.InitList[str] = _rt.init("keys")
+    init_values: _rt.InitList[memoryview] = _rt.init("values")
+class Rows_ScanResults_Promise(_rt.PendingCall[Rows_ScanResults]): __slots__ = ()
+
+class Rows(_rt.Client, id=0xc505b5d278718d64):
+    """The stored rows of one run of a method, as they were at its start. Keys are encoded, and values never empty."""
+    __slots__ = ()
+    GetParams: _rt.TypeAlias = "Rows_GetParams"
+    GetResults: _rt.TypeAlias = "Rows_GetResults"
+    ScanParams: _rt.TypeAlias = "Rows_ScanParams"
+    ScanResults: _rt.TypeAlias = "Rows_ScanResults"
+    Server: _rt.TypeAlias = "Rows_Server"
+    @_rt.method(0)
+    def get(self, **params: _rt.Unpack[Rows_GetParams_Fields]) -> Rows_GetResults_Promise: ...
+    @_rt.method(1)
+    def scan(self, **params: _rt.Unpack[Rows_ScanParams_Fields]) -> Rows_ScanResults_Promise:
+        """Return one page, in any order. `next` is the `after` of the following page, or empty at the end."""
+        ...
+class Rows_Server(_rt.Server, client=Rows):
+    __slots__ = ()
+    @_rt.abstractmethod
+    async def get(
+        self, *, key: str, context: _rt.CallContext,
+    ) -> _rt.Returns[Rows_GetResults, Rows_GetResults_Fields]: ...
+    @_rt.abstractmethod
+    async def scan(
+        self, *, prefix: str, after: str, limit: int, reverse: bool, context: _rt.CallContext,
+    ) -> _rt.Returns[Rows_ScanResults, Rows_ScanResults_Fields]: ...
+
 class Turns_Outgoing(_rt.StructReader, size=(1, 5), id=0x98ce7b0890278e4f):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Turns_Outgoing_Builder"
@@ -514,7 +585,7 @@ class Turns_Outgoing(_rt.StructReader, size=(1, 5), id=0x98ce7b0890278e4f):
 class Turns_Outgoing_Builder(Turns_Outgoing, _rt.StructBuilder): __slots__ = ()
 class Turns_Outgoing_Promise(_rt.PendingCall[Turns_Outgoing]): __slots__ = ()
 
-class Turns_RunParams(_rt.StructReader, size=(2, 5), id=0x8391c0accf564e48):
+class Turns_RunParams(_rt.StructReader, size=(2, 6), id=0x8391c0accf564e48):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Turns_RunParams_Builder"
     key: _rt.Text = _rt.at(0)
@@ -528,12 +599,14 @@ class Turns_RunParams(_rt.StructReader, size=(2, 5), id=0x8391c0accf564e48):
     is_detailed: _rt.Bool = _rt.at(66)
     is_message: _rt.Bool = _rt.at(67)
     stores_names: _rt.Bool = _rt.at(68)
+    has_rows: _rt.Bool = _rt.at(69)
+    rows: _rt.Interface[Rows, Rows_Server] = _rt.at(5)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunParams_Fields]) -> Turns_RunParams_Builder:
         return _rt.new_message(Turns_RunParams_Builder, fields)
 class Turns_RunParams_Builder(Turns_RunParams, _rt.StructBuilder): __slots__ = ()
 
-class Turns_RunResults(_rt.StructReader, size=(2, 5), id=0x924f5d326d045056):
+class Turns_RunResults(_rt.StructReader, size=(2, 7), id=0x924f5d326d045056):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Turns_RunResults_Builder"
     reply: _rt.Struct[Reply, Reply_Builder, Reply_Fields] = _rt.at(0)
@@ -546,6 +619,8 @@ class Turns_RunResults(_rt.StructReader, size=(2, 5), id=0x924f5d326d045056):
     cancelled: _rt.TextList = _rt.at(4)
     is_as_loaded: _rt.Bool = _rt.at(1)
     is_spent: _rt.Bool = _rt.at(2)
+    row_keys: _rt.TextList = _rt.at(5)
+    row_values: _rt.DataList = _rt.at(6)
     @staticmethod
     def new(**fields: _rt.Unpack[Turns_RunResults_Fields]) -> Turns_RunResults_Builder:
         return _rt.new_message(Turns_RunResults_Builder, fields)
@@ -555,6 +630,8 @@ class Turns_RunResults_Builder(Turns_RunResults, _rt.StructBuilder):
     init_events: _rt.InitList[memoryview] = _rt.init("events")
     init_messages: _rt.InitList[Turns_Outgoing_Builder] = _rt.init("messages")
     init_cancelled: _rt.InitList[str] = _rt.init("cancelled")
+    init_row_keys: _rt.InitList[str] = _rt.init("row_keys")
+    init_row_values: _rt.InitList[memoryview] = _rt.init("row_values")
 class Turns_RunResults_Promise(_rt.PendingCall[Turns_RunResults]): __slots__ = ()
 
 class Turns(_rt.Client, id=0x87a09816971b4958):
@@ -570,6 +647,7 @@ class Turns(_rt.Client, id=0x87a09816971b4958):
         one. `keptEvents` is negative unless the log is to be trimmed. With `isAsLoaded`, the method has left the
         state alone, which only has new attributes from the constructor, or was migrated. Without `storesNames`, the
         new state must be readable for nodes of 0.5.0. With `isSpent`, the process must not get another turn.
+        `rows` is null without `hasRows`. An empty one of the `rowValues` deletes its row.
         """
         ...
 class Turns_Server(_rt.Server, client=Turns):
@@ -578,7 +656,7 @@ class Turns_Server(_rt.Server, client=Turns):
     async def run(
         self, *, key: str, state: memoryview, last_event: int, method: str, arguments: memoryview,
         idempotency_key: str, has_key: bool, is_read_only: bool, is_detailed: bool, is_message: bool,
-        stores_names: bool, context: _rt.CallContext,
+        stores_names: bool, has_rows: bool, rows: Rows, context: _rt.CallContext,
     ) -> _rt.Returns[Turns_RunResults, Turns_RunResults_Fields]: ...
 
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
@@ -665,6 +743,14 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     ActorHost_CallResults_Fields = _rt.TypedDict("ActorHost_CallResults_Fields", {
         "response": "Response | Response_Fields",
     }, total=False)
+    Rows_GetParams_Fields = _rt.TypedDict("Rows_GetParams_Fields", {"key": "str | None"}, total=False)
+    Rows_GetResults_Fields = _rt.TypedDict("Rows_GetResults_Fields", {"value": "_rt.Bytes"}, total=False)
+    Rows_ScanParams_Fields = _rt.TypedDict("Rows_ScanParams_Fields", {
+        "prefix": "str | None", "after": "str | None", "limit": "int", "reverse": "bool",
+    }, total=False)
+    Rows_ScanResults_Fields = _rt.TypedDict("Rows_ScanResults_Fields", {
+        "keys": "_rt.Iterable[str]", "values": "_rt.Iterable[_rt.Bytes]", "next": "str",
+    }, total=False)
     Turns_Outgoing_Fields = _rt.TypedDict("Turns_Outgoing_Fields", {
         "grant": "str", "key": "str", "method": "str", "arguments": "_rt.Bytes", "delay": "float",
         "label": "str",
@@ -673,10 +759,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "key": "str | None", "state": "_rt.Bytes | None", "last_event": "int", "method": "str | None",
         "arguments": "_rt.Bytes | None", "idempotency_key": "str | None", "has_key": "bool",
         "is_read_only": "bool", "is_detailed": "bool", "is_message": "bool", "stores_names": "bool",
+        "has_rows": "bool", "rows": "Rows | Rows_Server | None",
     }, total=False)
     Turns_RunResults_Fields = _rt.TypedDict("Turns_RunResults_Fields", {
         "reply": "Reply | Reply_Fields", "state": "_rt.Bytes", "is_deleted": "bool", "kept_events": "int",
         "events": "_rt.Iterable[_rt.Bytes]",
         "messages": "_rt.Iterable[Turns_Outgoing | Turns_Outgoing_Fields]", "cancelled": "_rt.Iterable[str]",
-        "is_as_loaded": "bool", "is_spent": "bool",
+        "is_as_loaded": "bool", "is_spent": "bool", "row_keys": "_rt.Iterable[str]",
+        "row_values": "_rt.Iterable[_rt.Bytes]",
     }, total=False)

@@ -54,6 +54,9 @@ interface Store {
 
   measure @10 (prefix :Text) -> (keys :UInt64, size :UInt64);
   # Count the keys that start with `prefix`, and add up their bytes with their values. Only for nodes.
+
+  listBack @11 (prefix :Text, before :Text, limit :UInt32) -> (items :List(Item), more :Bool);
+  # Like `list`, from the last key before `before`, or from the very last if that is empty. Only for nodes.
 }
 
 interface Lease {

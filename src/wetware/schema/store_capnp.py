@@ -245,6 +245,30 @@ class Store_MeasureResults(_rt.StructReader, size=(2, 0), id=0xd381f08e98f86c5e)
 class Store_MeasureResults_Builder(Store_MeasureResults, _rt.StructBuilder): __slots__ = ()
 class Store_MeasureResults_Promise(_rt.PendingCall[Store_MeasureResults]): __slots__ = ()
 
+class Store_ListBackParams(_rt.StructReader, size=(1, 2), id=0xd21180fd53ae1a64):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_ListBackParams_Builder"
+    prefix: _rt.Text = _rt.at(0)
+    before: _rt.Text = _rt.at(1)
+    limit: _rt.UInt32 = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_ListBackParams_Fields]) -> Store_ListBackParams_Builder:
+        return _rt.new_message(Store_ListBackParams_Builder, fields)
+class Store_ListBackParams_Builder(Store_ListBackParams, _rt.StructBuilder): __slots__ = ()
+
+class Store_ListBackResults(_rt.StructReader, size=(1, 1), id=0xf94f1d5bae39c4f1):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Store_ListBackResults_Builder"
+    items: _rt.StructList[Item, Item_Builder, Item_Fields] = _rt.at(0)
+    more: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Store_ListBackResults_Fields]) -> Store_ListBackResults_Builder:
+        return _rt.new_message(Store_ListBackResults_Builder, fields)
+class Store_ListBackResults_Builder(Store_ListBackResults, _rt.StructBuilder):
+    __slots__ = ()
+    init_items: _rt.InitList[Item_Builder] = _rt.init("items")
+class Store_ListBackResults_Promise(_rt.PendingCall[Store_ListBackResults]): __slots__ = ()
+
 class Store(_rt.Client, id=0xda182c6dd6978577):
     __slots__ = ()
     GetParams: _rt.TypeAlias = "Store_GetParams"
@@ -269,6 +293,8 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     RemakeResults: _rt.TypeAlias = "Store_RemakeResults"
     MeasureParams: _rt.TypeAlias = "Store_MeasureParams"
     MeasureResults: _rt.TypeAlias = "Store_MeasureResults"
+    ListBackParams: _rt.TypeAlias = "Store_ListBackParams"
+    ListBackResults: _rt.TypeAlias = "Store_ListBackResults"
     Server: _rt.TypeAlias = "Store_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Store_GetParams_Fields]) -> Store_GetResults_Promise:
@@ -335,6 +361,10 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     def measure(self, **params: _rt.Unpack[Store_MeasureParams_Fields]) -> Store_MeasureResults_Promise:
         """Count the keys that start with `prefix`, and add up their bytes with their values. Only for nodes."""
         ...
+    @_rt.method(11)
+    def list_back(self, **params: _rt.Unpack[Store_ListBackParams_Fields]) -> Store_ListBackResults_Promise:
+        """Like `list`, from the last key before `before`, or from the very last if that is empty. Only for nodes."""
+        ...
 class Store_Server(_rt.Server, client=Store):
     __slots__ = ()
     @_rt.abstractmethod
@@ -382,6 +412,10 @@ class Store_Server(_rt.Server, client=Store):
     async def measure(
         self, *, prefix: str, context: _rt.CallContext,
     ) -> _rt.Returns[Store_MeasureResults, Store_MeasureResults_Fields]: ...
+    @_rt.abstractmethod
+    async def list_back(
+        self, *, prefix: str, before: str, limit: int, context: _rt.CallContext,
+    ) -> _rt.Returns[Store_ListBackResults, Store_ListBackResults_Fields]: ...
 
 class Lease_CheckParams(_rt.StructReader, size=(1, 1), id=0xa5835e8b3076c6c1):
     __slots__ = ()
@@ -987,6 +1021,12 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Store_MeasureResults_Fields = _rt.TypedDict("Store_MeasureResults_Fields", {
         "keys": "int", "size": "int",
+    }, total=False)
+    Store_ListBackParams_Fields = _rt.TypedDict("Store_ListBackParams_Fields", {
+        "prefix": "str | None", "before": "str | None", "limit": "int",
+    }, total=False)
+    Store_ListBackResults_Fields = _rt.TypedDict("Store_ListBackResults_Fields", {
+        "items": "_rt.Iterable[Item | Item_Fields]", "more": "bool",
     }, total=False)
     Lease_CheckParams_Fields = _rt.TypedDict("Lease_CheckParams_Fields", {
         "key": "str | None", "exact": "bool",

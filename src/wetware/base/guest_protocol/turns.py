@@ -13,6 +13,7 @@ __all__ = [
     "EVENTS_METHOD",
     "MAX_DELAY_SECONDS",
     "MAX_EFFECTS",
+    "MAX_ROW_KEY_BYTES",
     "MAX_STATE_BYTES",
     "OWN_CLASS_GRANT",
     "READ_ONLY_MARK",
@@ -35,8 +36,10 @@ SHOW_METHOD: Final = "__show__"
 MAX_KEY_BYTES: Final = 256
 MAX_STATE_BYTES: Final = 768 << 10
 """Leaves a quarter of a transaction to the reply, the messages and the events."""
+MAX_ROW_KEY_BYTES: Final = 600
+"""Encoded. With the longest names of an account and a class, it still fits into a key of the store."""
 MAX_EFFECTS: Final = 50
-"""The messages, cancellations and events of one turn, together."""
+"""The messages, cancellations, events and changed rows of one turn, together."""
 MAX_DELAY_SECONDS: Final = 100 * 365 * 86400.0
 
 

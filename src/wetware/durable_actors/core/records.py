@@ -3,7 +3,8 @@
     actor/ACCOUNT/CLASS/class               `ClassRecord`: every commit expects it
     actor/ACCOUNT/CLASS/key/KEY␀            `Head`, and the state
     actor/ACCOUNT/CLASS/event/HASH/NUMBER   an event of the key with this hash
-    actor/ACCOUNT/CLASS/trimmed/KEY         the key has events before its first, which must be deleted
+    actor/ACCOUNT/CLASS/row/HASH/BORN/ROW   a row of the key with this hash and this `Head.born`
+    actor/ACCOUNT/CLASS/trimmed/KEY         the key has events before its first, or rows of an earlier life
     actor/ACCOUNT/CLASS/receipt/STAMP-ID    `Receipt`, and the result; its caller deletes it, or it expires
     actor/ACCOUNT/CLASS/held/ID             the same for a call that stored work or a message may repeat
     actor/ACCOUNT/CLASS/held/SERIES/ID      `Receipt`, and the `Change` that such a call has made
@@ -106,14 +107,24 @@ class ClassRecord(Record):
 class Head(Record):
     """The header of a key's state. After a deletion it stays without a state, if the key has had events.
 
+    It also stays until the key's rows are swept. A turn that has found no key could otherwise commit after a
+    whole life of that key, with the same `born`, and inherit its rows.
+
     Attributes:
         born: the revision that the key's first turn has read. Earlier messages to itself are void.
         first, last: the numbers of its oldest and its latest event. No number is used twice.
+        has_rows: whether the store may have rows of this life or an earlier one.
     """
 
     born: int = 0
     first: int = 1
     last: int = 0
+    has_rows: bool = False
+
+    @property
+    def needs(self) -> Version | None:
+        """See `Record`."""
+        return Version(0, 6) if self.has_rows else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -290,6 +301,10 @@ class ClassKeys(NamedTuple):
     def event(self, key: str, number: int) -> str:
         """Return the key of an event."""
         return f"{self.events(key)}{number:020}"
+
+    def rows(self, key: str, born: int | None = None) -> str:
+        """Return the prefix of a key's rows in one life, or in all. Earlier lives sort first."""
+        return f"{self.prefix}row/{digest_of(key)}/" + ("" if born is None else f"{born:020}/")
 
     def named_message(self, key: str, label: str) -> str:
         """Return the key of the message that a sender has given a name."""

@@ -278,7 +278,11 @@ class Awaited(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """The results of `Turns.run`, and what the node has seen of that run's calls."""
+    """The results of `Turns.run`, and what the node has seen of that run's calls.
+
+    Attributes:
+        rows: the changed ones, by their encoded keys. An empty value deletes its row.
+    """
 
     reply: Reply
     state: bytes = b""
@@ -289,11 +293,12 @@ class Outcome(NamedTuple):
     cancelled: Sequence[str] = ()
     is_as_loaded: bool = False
     awaited: Awaited = Awaited()
+    rows: Mapping[str, bytes] = {}
 
     @property
     def changes_key(self) -> bool:
         """Whether it has any effect beside its reply."""
-        has_effects = self.events or self.messages or self.cancelled or self.kept_events >= 0
+        has_effects = self.events or self.messages or self.cancelled or self.kept_events >= 0 or self.rows
         return not self.reply.raised and bool(self.state or self.is_deleted or has_effects)
 
     @property
@@ -349,6 +354,15 @@ class Seen:
         """Return the version of a record; 0 if it does not exist."""
         found = self.items.get(key)
         return 0 if found is None else found.version
+
+    @property
+    def born(self) -> int:
+        """The `Head.born` that the key has after this turn, unless that deletes it."""
+        return self.head.born if self.state else self.revision
+
+    def rows(self, key: str) -> str:
+        """Return the prefix of the rows of the turn's key."""
+        return self.keys.rows(key, self.born)
 
 
 def failure(message: str, raised: str = "ValueError") -> Outcome:
@@ -445,7 +459,7 @@ def is_void(request: Request, seen: Seen) -> bool:
         return False
     if not seen.state:
         return True
-    # A deleted key keeps its record only if it has had events.
+    # A deleted key keeps its record only if it has had events or rows.
     created = seen.items[seen.keys.head(request.key)].created
     return seen.head.born > message.revision or created > message.sent_at(claim.version)
 
@@ -460,13 +474,18 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
     """Return the outcome of a turn that may write, or a failure if it cannot be committed."""
     if outcome.reply.raised:
         return Outcome(outcome.reply)
-    count = len(outcome.events) + len(outcome.messages) + len(outcome.cancelled)
+    count = len(outcome.events) + len(outcome.messages) + len(outcome.cancelled) + len(outcome.rows)
     links = request.origin.links
     max_effects = min(
         MAX_EFFECTS, _max_written_keys(request) - 3 - 2 * len(links)
     )  # beside receipt, head and trim
     if count > max_effects or len(outcome.state) > MAX_STATE_BYTES:
-        return failure(f"a call can have {MAX_STATE_BYTES} bytes of state, and {max_effects} effects")
+        return failure(
+            f"a call can have {MAX_STATE_BYTES} bytes of state, and {max_effects} effects: send a message to "
+            "this key that continues the work"
+        )
+    if outcome.rows and not (seen.is_upgraded or seen.head.has_rows):
+        return failure(f"{request.method} cannot store rows: they need 0.6.0 on all nodes")
     if not (seen.is_upgraded or all(each.key.isprintable() for each in outcome.messages)):
         return failure("cannot send a message: a key that is not printable text needs 0.6.0 on all nodes")
     to_itself = any((each.name, each.key) == (request.name, request.key) for each in outcome.messages)
@@ -479,6 +498,7 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
     sizes = {
         "its result": 0 if request.message else len(outcome.reply.result),
         "the state": len(outcome.state or seen.state) if rewrites_state else 0,
+        "its rows": sum(map(len, outcome.rows.values())),
         "its events": sum(map(len, outcome.events)),
         "its messages": sum(len(each.arguments) for each in outcome.messages),
     }
@@ -486,8 +506,8 @@ def within_limits(request: Request, seen: Seen, outcome: Outcome) -> Outcome:
     if (size := sum(sizes.values())) > allowed:
         return failure(
             f"{request.method} would store {size} bytes (maximum {allowed}), most of them for "
-            f"{max(sizes, key=sizes.__getitem__)}: store less in one call, and return large results from a "
-            "read-only method"
+            f"{max(sizes, key=sizes.__getitem__)}: store less in one call, continue in a message to "
+            "this key, and return large results from a read-only method"
         )
     return outcome
 
@@ -537,7 +557,10 @@ def frees_space(request: Request, seen: Seen, outcome: Outcome) -> bool:
     """
     if not outcome.changes_key or outcome.events or outcome.messages or len(request.origin.links) > 1:
         return False
+    if any(outcome.rows.values()):
+        return False
     drops_data = seen.state if outcome.is_deleted else _head_after(seen, outcome).first > seen.head.first
+    drops_data = drops_data or bool(seen.head.has_rows and outcome.rows)
     growth = max(len(outcome.state) - len(seen.state), 0)
     return bool(drops_data) and len(outcome.reply.result) + growth <= _MAX_BYTES_OVER_QUOTA
 
@@ -614,19 +637,25 @@ def _head_after(seen: Seen, outcome: Outcome) -> Head:
     if outcome.is_deleted:
         # Skipping a number ends the streams that have read everything, too.
         last = old.last + bool(old.last and seen.state)
-        return Head(first=last + 1, last=last)
+        return Head(first=last + 1, last=last, has_rows=old.has_rows)
     last = old.last + len(outcome.events)
     first = old.first if outcome.kept_events < 0 else max(old.first, last - outcome.kept_events + 1)
-    return Head(born=old.born if seen.state else seen.revision, first=first, last=last)
+    return Head(seen.born, first, last, has_rows=old.has_rows or bool(outcome.rows))
 
 
 def _change_key(
     request: Request, seen: Seen, outcome: Outcome, put: dict[str, bytes], delete: list[str]
 ) -> None:
     keys = seen.keys
-    if outcome.is_deleted and not seen.head.last:
+    if outcome.is_deleted and seen.head.has_rows:
+        put[keys.trimmed + request.key] = b""
+    elif outcome.is_deleted and not seen.head.last:
         delete.append(keys.head(request.key))
         return
+    if outcome.rows and not outcome.is_deleted:
+        rows = seen.rows(request.key)
+        put |= {rows + row: value for row, value in outcome.rows.items() if value}
+        delete += [rows + row for row, value in outcome.rows.items() if not value]
     new = _head_after(seen, outcome)
     for number, event in enumerate(outcome.events, seen.head.last + 1):
         if number >= new.first:

@@ -14,14 +14,19 @@ if TYPE_CHECKING:
 
     from wetware.base.versions import Version
     from wetware.cluster.keys.identity import PeerId
-    from wetware.kv.core.transaction import Item
+    from wetware.kv.core.transaction import Committed, Item
     from wetware.kv.server import StoreService
 
-__all__ = ["AccountRecords"]
+__all__ = ["AccountRecords", "conflict_of"]
 
 _MAX_DELETIONS: Final = MAX_TRANSACTION_KEYS // 2 - 4
 """In one commit. Each has a second key for its usage."""
 _PREFIX_LENGTH: Final = len(RESERVED_PREFIX)
+
+
+def conflict_of(outcome: Committed) -> Mapping[str, Item] | None:
+    """Return None if a commit was applied, and otherwise those of its expected records that exist."""
+    return None if outcome else {item.key[_PREFIX_LENGTH:]: item for item in outcome.found}
 
 
 class AccountRecords:
@@ -61,6 +66,12 @@ class AccountRecords:
         )
         return {item.key[_PREFIX_LENGTH:]: item for item in found}, more
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[dict[str, Item], bool]:
+        """Like `page`, in descending order."""
+        end = before and RESERVED_PREFIX + before
+        found, more = await self._service.engine().page_back(RESERVED_PREFIX + prefix, end, limit)
+        return {item.key[_PREFIX_LENGTH:]: item for item in found}, more
+
     async def pages(self, prefix: str, *, values: bool = True) -> AsyncIterator[dict[str, Item]]:
         """Yield all records with a prefix, in pages that are not empty."""
         after = ""
@@ -71,10 +82,12 @@ class AccountRecords:
                 after = next(reversed(items))
                 yield items
 
-    async def commit(
-        self, writes: Writes, space: Space = Space.NEW_DATA, *, is_capped: bool = False
-    ) -> Mapping[str, Item] | None:
-        """Commit, and return None. After a conflict, return those of the expected records that exist.
+    async def commit(self, writes: Writes, space: Space = Space.NEW_DATA) -> Mapping[str, Item] | None:
+        """Commit, and return None. After a conflict, return those of the expected records that exist."""
+        return conflict_of(await self.apply(writes, space))
+
+    async def apply(self, writes: Writes, space: Space, *, is_capped: bool = False) -> Committed:
+        """Commit, and return the engine's outcome.
 
         `Space.FINISH` can exceed the quota, but with `is_capped` only up to twice its size.
         """
@@ -86,13 +99,11 @@ class AccountRecords:
         )
         transaction.check()
         if (quota := self._quota()) is None:
-            outcome = await self._service.engine().commit(transaction)
-        else:
-            # What frees space must not wait for space, but it counts.
-            extended = {"": 2 * quota} if is_capped else {}
-            limits = extended if space is Space.FINISH else {"": quota}
-            outcome = await self._service.usage(self.account).commit(transaction, limits, 0)
-        return None if outcome else {item.key[_PREFIX_LENGTH:]: item for item in outcome.found}
+            return await self._service.engine().commit(transaction)
+        # What frees space must not wait for space, but it counts.
+        extended = {"": 2 * quota} if is_capped else {}
+        limits = extended if space is Space.FINISH else {"": quota}
+        return await self._service.usage(self.account).commit(transaction, limits, 0)
 
     async def delete(self, keys: Sequence[str], expect: Mapping[str, int]) -> bool:
         """Delete any number of records. Stop and return False if a version in `expect` has changed."""

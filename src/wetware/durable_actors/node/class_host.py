@@ -27,6 +27,7 @@ from wetware.base.guest_protocol.turns import SHOW_METHOD
 from wetware.base.metrics import Histogram
 from wetware.durable_actors.core.records import ClassKeys
 from wetware.durable_actors.core.routing import Routes
+from wetware.durable_actors.core.row_view import MAX_REPLACED_BYTES, RowView
 from wetware.durable_actors.core.turn import (
     DELETE_METHOD,
     Outcome,
@@ -46,6 +47,8 @@ from wetware.durable_actors.core.turn import (
     writes_for,
 )
 from wetware.durable_actors.core.turn_queue import TurnQueue
+from wetware.durable_actors.node.account_records import conflict_of
+from wetware.durable_actors.node.row_reader import RowReader, RowViews, StaleRowsError
 from wetware.durable_actors.node.turn_process import Turn
 from wetware.errors import BrokenError, ClosedError, LimitError, LocalError, WetwareError
 from wetware.kv.core.transaction import Space
@@ -65,6 +68,7 @@ MAX_CONFLICTS: Final = 3
 """After so many, the call is routed again: another node evidently runs turns of its key."""
 _LOCK_POLL_SECONDS: Final = 0.1
 _UNLOCK_WAIT_SECONDS: Final = 1.0
+_CONTENDED: Final = Response(Status.UNKNOWN, reason="another node keeps changing its key")
 _MOVED: Final = Response(Status.NOT_RUN, reason="its key is moving to another replica")
 
 
@@ -175,6 +179,7 @@ class ClassHost:
         self._node = node
         self._loop = asyncio.get_running_loop()
         self._queue = TurnQueue()
+        self._views = RowViews(records)
         self._calls: dict[Ticket, _Call] = {}  # those that are waiting
         self._writing: dict[str, asyncio.Task[Response]] = {}  # by key, from the start of its method
         self._locks: dict[asyncio.Task[Response], asyncio.Task[None]] = {}
@@ -325,7 +330,22 @@ class ClassHost:
         return seen
 
     async def _read_only_turn(self, call: _Call, replica: LocalReplica) -> Response:
-        request = call.request
+        for conflicts in range(MAX_CONFLICTS):
+            with self._views.following(call.request.key) as view, contextlib.suppress(StaleRowsError):
+                await self._views.wait_for_commit(call.request.key)  # it has begun without this view
+                response = await self._read_only_run(call, replica, view)
+                return response._replace(receipts=()) if conflicts else response
+            self.stats.results[TurnResult.CONFLICT] += 1
+        if not view.is_overfull:
+            return _CONTENDED
+        problem = (
+            f"other calls keep replacing over {MAX_REPLACED_BYTES} bytes of rows during {call.request.method}"
+        )
+        remedy = "read fewer rows in each call, or remove `keyed.read_only`"
+        return Response(Status.DONE, Reply(raised="RuntimeError", message=f"{problem}: {remedy}"))
+
+    async def _read_only_run(self, call: _Call, replica: LocalReplica, view: RowView) -> Response:
+        request = call.request._replace(is_repeated=True) if call.has_run else call.request
         seen = await self._read(request, is_read_only=True)
         # The calls that the method awaits inherit its stamp.
         if (renewal := renewal_for(request, seen, self._node.clock())) is not None:
@@ -334,7 +354,7 @@ class ClassHost:
             outcome = failure(f"the class {request.name} has no key {request.key!r}", "LookupError")
         else:
             call.has_run = True
-            outcome = await self._run_method(replica, Turn(request, seen, is_read_only=True))
+            outcome = await self._run_method(replica, Turn(request, seen, is_read_only=True), view)
         self.stats.results[TurnResult.FAILED if outcome.reply.raised else TurnResult.UNCHANGED] += 1
         return response_after(request, seen, outcome, None)
 
@@ -345,13 +365,14 @@ class ClassHost:
                 return seen
             self._writing[call.request.key] = _current_turn()
             call.has_run = True
-            outcome = await self._outcome(call.request, seen, replica)
-            awaited = outcome.awaited.after_rerun() if conflicts else outcome.awaited
-            outcome = within_limits(call.request, seen, outcome)._replace(awaited=awaited)
-            if (response := await self._commit(call, seen, outcome)) is not None:
-                return response
+            with contextlib.suppress(StaleRowsError):
+                outcome = await self._outcome(call.request, seen, replica)
+                awaited = outcome.awaited.after_rerun() if conflicts else outcome.awaited
+                outcome = within_limits(call.request, seen, outcome)._replace(awaited=awaited)
+                if (response := await self._commit(call, seen, outcome)) is not None:
+                    return response
             self.stats.results[TurnResult.CONFLICT] += 1
-        return Response(Status.UNKNOWN, reason="another node keeps changing its key")
+        return _CONTENDED
 
     async def _read_when_free(self, call: _Call, replica: LocalReplica) -> Seen | Response:
         """Begin a turn once the key's former owner has finished. Return a response if it must not run."""
@@ -386,10 +407,20 @@ class ClassHost:
             return failure("the process of the class has sent no state for a new key", "RuntimeError")
         return outcome
 
-    async def _run_method(self, replica: LocalReplica, turn: Turn) -> Outcome:
-        began = self._loop.time()
-        outcome = await replica.pool.run(turn)
+    async def _run_method(self, replica: LocalReplica, turn: Turn, view: RowView | None = None) -> Outcome:
+        """Raises the `failure` of its `RowReader`."""
+        began, seen, rows = self._loop.time(), turn.seen, None
+        if seen.head.has_rows and seen.state:
+            rows = RowReader(self.records, self._views, turn.request.key, seen, view or RowView())
+            turn = turn._replace(rows=rows)
+        try:
+            outcome = await replica.pool.run(turn)
+        finally:
+            if rows is not None:
+                rows.end()
         self.stats.seconds.observe(self._loop.time() - began)
+        if rows is not None and rows.failure is not None:
+            raise rows.failure
         return outcome
 
     async def _time_out(self, call: _Call) -> Response:
@@ -414,9 +445,13 @@ class ClassHost:
         is_failed_message = request.message is not None and bool(outcome.reply.raised)
         space = Space.FINISH if is_failed_message or frees_space(request, seen, outcome) else Space.NEW_DATA
         # An operator's deletion must also work after the quota was lowered. It adds one receipt for a key.
-        commit = partial(self.records.commit, space=space, is_capped=request.method != DELETE_METHOD)
+        apply = partial(self.records.apply, space=space, is_capped=request.method != DELETE_METHOD)
+        commit = partial(self._views.commit, request.key, seen, outcome)
         try:
-            while writes is not None and (found := await commit(writes)) is not None:
+            while (
+                writes is not None
+                and (found := conflict_of(await commit(partial(apply, writes)))) is not None
+            ):
                 if (writes := after_sweep(request, seen, writes, found)) is None:
                     return None
         except LimitError as error:

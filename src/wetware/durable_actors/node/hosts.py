@@ -26,7 +26,12 @@ from wetware.durable_actors.node.class_host import ClassHost, LocalReplica, Surr
 from wetware.durable_actors.node.postman import Postman
 from wetware.durable_actors.node.process_pool import ProcessPool
 from wetware.durable_actors.node.router import Router
-from wetware.durable_actors.node.sweeper import sweep_events, sweep_held_receipts, sweep_locks, sweep_receipts
+from wetware.durable_actors.node.sweeper import (
+    sweep_held_receipts,
+    sweep_locks,
+    sweep_receipts,
+    sweep_trimmed,
+)
 from wetware.durable_actors.node.turn_process import ClassRights
 from wetware.durable_actors.spent_receipts import SpentReceipts
 from wetware.errors import BrokenError, ClosedError, WetwareError
@@ -249,7 +254,7 @@ class Hosts:
         try:
             if (now := self._trusted_time()) is not None:
                 await sweep_receipts(host.records, host.keys, now)
-            await sweep_events(host.records, host.keys)
+            await sweep_trimmed(host.records, host.keys)
             await sweep_locks(host.records, host.keys, host.known_locks, asyncio.get_running_loop().time())
             if held:
                 await sweep_held_receipts(host.records, host.keys)

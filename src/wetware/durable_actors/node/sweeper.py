@@ -1,4 +1,4 @@
-"""Deletes what a class no longer needs: old receipts, trimmed events and forgotten locks.
+"""Deletes what a class no longer needs: old receipts, trimmed events, the rows of deleted keys, and locks.
 
 Any number of nodes may sweep at once, with any clocks. Invariants:
 
@@ -21,10 +21,12 @@ from wetware.work.core.records import ignoring_damage
 from wetware.work.node.repeatable_calls import can_repeat_calls
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from wetware.durable_actors.core.records import ClassKeys
     from wetware.durable_actors.node.account_records import AccountRecords
 
-__all__ = ["sweep_events", "sweep_held_receipts", "sweep_locks", "sweep_receipts"]
+__all__ = ["sweep_held_receipts", "sweep_locks", "sweep_receipts", "sweep_trimmed"]
 
 
 async def sweep_receipts(records: AccountRecords, keys: ClassKeys, now: float) -> None:
@@ -67,15 +69,17 @@ async def _can_repeat(records: AccountRecords, claim: str, run: str) -> bool:
     return found is not None and split(Message, found.value)[0].run == run
 
 
-async def sweep_events(records: AccountRecords, keys: ClassKeys) -> None:
-    """Delete the events before the first of each key that has trimmed its log, or was deleted."""
+async def sweep_trimmed(records: AccountRecords, keys: ClassKeys) -> None:
+    """Delete what the keys have left that have trimmed their logs, or were deleted."""
     async for marks in records.pages(keys.trimmed):
         for mark, marked in marks.items():
             key = mark.removeprefix(keys.trimmed)
             found, _ = await records.get([keys.record, keys.head(key)])
             if len(found) < 2:  # the class is being purged
                 return
-            first = keys.event(key, split(Head, found[keys.head(key)].value)[0].first)
+            head, state = split(Head, found[keys.head(key)].value)
+            version = found[keys.head(key)].version
+            first = keys.event(key, head.first)
             # After a purge, the same numbers belong to new events.
             same_class = {keys.record: found[keys.record].version}
             async for events in records.pages(keys.events(key), values=False):
@@ -83,7 +87,26 @@ async def sweep_events(records: AccountRecords, keys: ClassKeys) -> None:
                     return
                 if max(events) >= first:
                     break
-            await records.delete([mark], {mark: marked.version})
+            # A later life is born from the deletion's version on. An earlier `born` returns only after the
+            # head has gone, which it does with the mark. Unlike the head, the mark is quiet in a busy key.
+            same_mark = {mark: marked.version}
+            alive = keys.rows(key, head.born if state else version)
+            if head.has_rows and not await _delete_rows(records, keys.rows(key), alive, same_mark):
+                continue
+            if state or head.last:
+                await records.delete([mark], same_mark)
+            else:
+                await records.delete([mark, keys.head(key)], {**same_mark, keys.head(key): version})
+
+
+async def _delete_rows(records: AccountRecords, prefix: str, end: str, expect: Mapping[str, int]) -> bool:
+    """Delete the rows before `end`. Return False if a version in `expect` has changed."""
+    async for rows in records.pages(prefix, values=False):
+        if not await records.delete([each for each in rows if each < end], expect):
+            return False
+        if max(rows) >= end:
+            break
+    return True
 
 
 async def sweep_locks(

@@ -27,6 +27,7 @@ from wetware.base.guest_protocol.turns import (
 from wetware.durable_actors.core.turn import Origin, Outcome, Outgoing, failure
 from wetware.durable_actors.granted import ActorGrant, DurableCalls, GrantedActor
 from wetware.durable_actors.node.attempt import Attempt
+from wetware.durable_actors.node.row_reader import RowsServer, checked_row_key
 from wetware.durable_actors.wire import check_method, read_reply
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.process.reasons import DEADLINE, Exited, Limit, Trapped, is_worker_lost
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from wetware.durable_actors.caller import Caller
     from wetware.durable_actors.core.turn import Request, Seen
     from wetware.durable_actors.node.account_records import AccountRecords
+    from wetware.durable_actors.node.row_reader import RowReader
     from wetware.process.reasons import ExitReason
     from wetware.schema import actors_capnp as wire
 
@@ -59,11 +61,12 @@ class WornOutError(BrokenError):
 
 
 class Turn(NamedTuple):
-    """One run of a method."""
+    """One run of a method. `rows` is None if the store has none for its key."""
 
     request: Request
     seen: Seen
     is_read_only: bool
+    rows: RowReader | None = None
 
 
 class ClassRights(NamedTuple):
@@ -128,7 +131,7 @@ class TurnCalls:
         return self._keys.next_key(name, method, arguments)
 
     def _origin(self) -> tuple[Origin, int]:
-        request, seen, is_read_only = self._running()
+        request, seen, is_read_only, _ = self._running()
         outer = request.origin
         holders = outer.holders if is_read_only else (*outer.holders, request.address)
         timeout = self.rights.call_timeout
@@ -185,7 +188,7 @@ class TurnProcess:
 
     async def run(self, turn: Turn, timeout: float) -> Outcome:  # noqa: ASYNC109 - it is the turn's outcome
         """Run a turn. Raises `BrokenError` if the process has ended through no fault of that turn."""
-        request, seen, is_read_only = turn
+        request, seen, is_read_only, rows = turn
         was_used = self._has_run
         self._has_run = True
         self.is_usable = False  # unless it answers, it may still be running this turn
@@ -203,6 +206,8 @@ class TurnProcess:
                     is_detailed=request.is_detailed,
                     is_message=request.message is not None,
                     stores_names=seen.is_upgraded,
+                    has_rows=rows is not None,
+                    rows=None if rows is None else RowsServer(rows),
                 )
             outcome = self._outcome_of(results)
         except TimeoutError:
@@ -237,9 +242,14 @@ class TurnProcess:
         events = results.events
         messages = results.messages
         cancelled = results.cancelled
+        row_keys = results.row_keys
         # Before any list is read: its items can all point to the same bytes.
-        if len(events) + len(messages) + len(cancelled) > MAX_EFFECTS:
-            return failure(f"a call can send, cancel and emit at most {MAX_EFFECTS} times")
+        if len(events) + len(messages) + len(cancelled) + len(row_keys) > MAX_EFFECTS:
+            return failure(f"a call can send, cancel, emit and change rows at most {MAX_EFFECTS} times")
+        try:
+            rows = dict(zip(map(checked_row_key, row_keys), map(bytes, results.row_values), strict=True))
+        except LocalError, ValueError:
+            return failure("the process of the class has sent malformed rows", "RuntimeError")
         try:
             return Outcome(
                 reply=reply,
@@ -250,6 +260,7 @@ class TurnProcess:
                 messages=[self._allowed(each) for each in messages],
                 cancelled=[checked_key(each, "name") for each in cancelled],
                 is_as_loaded=results.is_as_loaded,
+                rows=rows,
             )
         except (LocalError, PermissionError, AttributeError) as error:
             kind = "PermissionError" if isinstance(error, PermissionError) else "ValueError"

@@ -10,7 +10,8 @@ from wetware.base.guest_protocol.turns import MAX_EFFECTS
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from wetware.schema.actors_capnp import Turns_Outgoing_Fields
+    from wetware.guest.turns.state import StateFormat
+    from wetware.schema.actors_capnp import Rows, Turns_Outgoing_Fields
 
 __all__ = ["TURN", "Effects", "RefusedEffectError", "running_turn"]
 
@@ -28,9 +29,14 @@ class Effects:
         messages: The messages to send, by their name, or by their position if they have none.
         cancelled: The names of earlier messages to remove.
         kept_events: How many events the log keeps; -1 for all.
+        rows: The changed rows, by their encoded keys. A deleted one is empty.
+        stored_rows: Reads the others; None if there are none.
     """
 
-    def __init__(self, key: str, method: str, last_event: int, *, is_read_only: bool) -> None:
+    def __init__(
+        self, key: str, method: str, last_event: int, state_format: StateFormat, *, is_read_only: bool
+    ) -> None:
+        self.format = state_format
         self.key = key
         self.method = method
         self.last_event = last_event
@@ -41,6 +47,8 @@ class Effects:
         self.cancelled: set[str] = set()
         self.events: list[bytes] = []
         self.kept_events = -1
+        self.rows: dict[str, bytes] = {}
+        self.stored_rows: Rows | None = None
         self.is_deleted = False
         self.has_ended = False
 
@@ -56,11 +64,11 @@ class Effects:
             )
 
     def check_has_room(self) -> None:
-        """Raise `RefusedEffectError` if one more message, cancellation or event would be too many."""
-        if len(self.messages) + len(self.cancelled) + len(self.events) >= MAX_EFFECTS:
+        """Raise `RefusedEffectError` if one more message, cancellation, event or row would be too many."""
+        if len(self.messages) + len(self.cancelled) + len(self.events) + len(self.rows) >= MAX_EFFECTS:
             raise RefusedEffectError(
-                f"a call can send, cancel and emit at most {MAX_EFFECTS} times: emit a list, or send a "
-                "message to this key that continues the work"
+                f"a call can send, cancel, emit and change rows at most {MAX_EFFECTS} times: put several items "
+                "into one event or row, or send a message to this key that continues the work"
             )
 
 

@@ -36,6 +36,7 @@ from wetware.guest.runner.output import flush_output
 from wetware.guest.session import connect
 from wetware.guest.turns.effects import TURN, Effects, RefusedEffectError
 from wetware.guest.turns.leftovers import Leftovers, warn
+from wetware.guest.turns.rows import Rows
 from wetware.guest.turns.state import StateFormat
 from wetware.guest.unstarted import refuse_discarded_calls
 from wetware.schema.actors_capnp import Turns_Server
@@ -53,12 +54,15 @@ from wetware.spawn.calls.received_values import OWN_CLASSES
 
 if TYPE_CHECKING:
     from wetware.schema.actors_capnp import Reply_Fields, Turns_RunResults_Fields
+    from wetware.schema.actors_capnp import Rows as StoredRows
 
 __all__ = ["main"]
 
 LARGE_STATE_BYTES: Final = 256 << 10
 """The size from which a state causes a warning."""
 _MAX_NAMED_LEFTOVERS: Final = 3
+_MAX_SHOWN_ROWS: Final = 100
+_MAX_SHOWN_ROW_LENGTH: Final = 1000
 _SHOWN: Final = reprlib.Repr()
 _SHOWN.maxdict = _SHOWN.maxlist = _SHOWN.maxset = _SHOWN.maxtuple = _SHOWN.maxdeque = 1000
 _SHOWN.maxstring = _SHOWN.maxother = _SHOWN.maxlong = 10_000
@@ -81,8 +85,8 @@ class _NeedsKey(BaseException):
 class _Trial(Effects):
     """Stands for a turn while the constructor is tried."""
 
-    def __init__(self) -> None:
-        super().__init__("", "__init__", 0, is_read_only=False)
+    def __init__(self, state_format: StateFormat) -> None:
+        super().__init__("", "__init__", 0, state_format, is_read_only=False)
         del self.key
 
     def __getattr__(self, name: str) -> NoReturn:
@@ -103,7 +107,7 @@ class _TurnServer(Turns_Server):
 
     async def try_constructor(self) -> None:
         """Exit with the error of a constructor that fails before it reads its key, and so for every key."""
-        trial = _Trial()
+        trial = _Trial(self._format)
         self._leftovers.begin_turn()
         token = TURN.set(trial)
         try:
@@ -131,10 +135,13 @@ class _TurnServer(Turns_Server):
         is_detailed: bool,
         is_message: bool,
         stores_names: bool,
+        has_rows: bool,
+        rows: StoredRows,
         context: object,  # noqa: ARG002 - the schema's
     ) -> Turns_RunResults_Fields:
         self._format.stores_names = stores_names
-        turn = Effects(key, method, last_event, is_read_only=is_read_only)
+        turn = Effects(key, method, last_event, self._format, is_read_only=is_read_only)
+        turn.stored_rows = rows if has_rows else None
         call = _Call(bytes(state), bytes(arguments), idempotency_key, has_key, is_detailed)
         reply: Reply_Fields = {}
         try:
@@ -153,6 +160,7 @@ class _TurnServer(Turns_Server):
             return results
         finally:
             turn.has_ended = True
+            turn.stored_rows = None
             attempt.finish(has_failed=bool(reply.get("raised")))
             flush_output()
 
@@ -181,7 +189,7 @@ class _TurnServer(Turns_Server):
             is_adapted = not call.state or self._format.restore(actor, call.state)
             if turn.method == SHOW_METHOD:
                 shown = {name: _SHOWN.repr(value) for name, value in vars(actor).items()}
-                return {"reply": {"result": plain_data.encode(shown)}}
+                return {"reply": {"result": plain_data.encode(shown | await _shown_rows())}}
             # Not the stored bytes: equal values need not give them again.
             before = self._format.dump(actor)
             turn.actor = actor
@@ -246,8 +254,20 @@ class _TurnServer(Turns_Server):
             warn(
                 f"the state of {self._kind.__name__}[{turn.key!r}] has {size} bytes, which each call loads "
                 f"and saves, and calls fail beyond {MAX_STATE_BYTES}: keep "
-                f"self.{self._format.largest_attribute(turn.actor)} in events (`keyed.emit`), or in more keys"
+                f"self.{self._format.largest_attribute(turn.actor)} in `keyed.rows`, in events, or in more keys"
             )
+
+
+async def _shown_rows() -> dict[str, str]:
+    shown: dict[str, str] = {}
+    try:
+        async for key, value in Rows().scan(limit=_MAX_SHOWN_ROWS + 1):
+            if len(shown) == _MAX_SHOWN_ROWS:
+                return shown | {"rows[…]": f"more than these {_MAX_SHOWN_ROWS}"}
+            shown[f"rows[{key!r}]"] = _SHOWN.repr(value)[:_MAX_SHOWN_ROW_LENGTH]
+    except RefusedEffectError as error:
+        shown["rows[…]"] = str(error)
+    return shown
 
 
 def _assignment_error(method: str, attribute: str) -> RefusedEffectError:
@@ -265,6 +285,9 @@ def _results(turn: Effects, reply: Reply_Fields, state: bytes) -> Turns_RunResul
         results["events"] = turn.events
         results["messages"] = list(turn.messages.values())
         results["cancelled"] = sorted(turn.cancelled)
+    if turn.rows and not turn.is_deleted:
+        results["row_keys"] = list(turn.rows)
+        results["row_values"] = list(turn.rows.values())
     return results
 
 

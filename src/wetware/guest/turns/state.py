@@ -147,8 +147,8 @@ class StateFormat:
         if len(content) > MAX_STATE_BYTES:
             raise RefusedEffectError(
                 f"the state would have {len(content)} bytes (maximum {MAX_STATE_BYTES}), and its largest "
-                f"attribute is self.{self.largest_attribute(actor)}: keep data that grows in events "
-                "(`keyed.emit`), or in more keys"
+                f"attribute is self.{self.largest_attribute(actor)}: keep data that grows in rows "
+                "(`keyed.rows`), in events (`keyed.emit`), or in more keys"
             )
         try:
             state = _Checker(self, actor, content).load()
@@ -162,6 +162,29 @@ class StateFormat:
                 f"cannot save the state ({_reason(error)}): make `__setstate__` accept the current state too"
             ) from None
         return content
+
+    def dump_row(self, actor: object, key: object, value: object) -> bytes:
+        """Return a row's value in the form of a state, if it loads again. Raises `RefusedEffectError`."""
+        try:
+            content = self._dump(actor, value)
+            _Checker(self, actor, content).load()
+        except Exception as error:  # noqa: BLE001 - as above
+            raise _cannot_save(f"the row {key!r:.80}", error) from None
+        if len(content) > MAX_STATE_BYTES:
+            raise RefusedEffectError(
+                f"the row {key!r:.80} would have {len(content)} bytes (maximum {MAX_STATE_BYTES}): divide it "
+                "into rows that several calls store"
+            )
+        return content
+
+    def load_row(self, actor: object, key: object, content: bytes) -> object:
+        """Reverse `dump_row`. Raises `RefusedEffectError`."""
+        if content[:1] not in (_FORMAT_1, _FORMAT_2):
+            raise RefusedEffectError("a later version of wetware has saved this row: upgrade this node")
+        try:
+            return _Reader(self, actor, content).load()
+        except Exception as error:  # noqa: BLE001 - as above
+            raise RefusedEffectError(f"cannot load the row {key!r:.80}: {_reason(error)}") from None
 
     def largest_attribute(self, actor: object) -> str:
         """Return the name of the attribute that takes the most space."""

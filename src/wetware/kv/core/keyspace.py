@@ -28,6 +28,7 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the p
 
 from wetware.errors import LimitError, RemoteError
 from wetware.kv.core.transaction import (
+    MAX_KEY_BYTES,
     MAX_PAGE_ITEMS,
     MAX_TRANSACTION_BYTES,
     Committed,
@@ -247,10 +248,22 @@ class Keyspace:
         self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS, *, values: bool = True
     ) -> tuple[list[Item], bool]:
         """Return a page of the items with `prefix` after the key `after`, and whether more follow."""
+        start, inclusive = (prefix, True) if after < prefix else (after, False)
+        keys = self._keys.irange(start, None, inclusive=(inclusive, True))
+        return self._page_of(keys, prefix, limit, values=values)
+
+    def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        end = prefix + "\U0010ffff" * MAX_KEY_BYTES
+        keys = self._keys.irange(None, min(before or end, end), inclusive=(True, False), reverse=True)
+        return self._page_of(keys, prefix, limit, values=True)
+
+    def _page_of(
+        self, keys: Iterable[str], prefix: str, limit: int, *, values: bool
+    ) -> tuple[list[Item], bool]:
         found: list[Item] = []
         size = 0
-        start, inclusive = (prefix, True) if after < prefix else (after, False)
-        for key in self._keys.irange(start, None, inclusive=(inclusive, True)):
+        for key in keys:
             if not key.startswith(prefix):
                 break
             row = self._rows[key] if values else self._rows[key][:_ROW_HEADER_BYTES]

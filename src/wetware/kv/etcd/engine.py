@@ -146,6 +146,22 @@ class EtcdEngine:
             return await self._read_values(prefix, after, limit)
         return await self._read_page(prefix, after, limit, oldest=oldest, values=values)
 
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        end = self.keys.prefix_range_end(prefix)
+        end = min(self.keys.key(before), end) if before else end
+        # To sort, etcd reads the whole range. So it returns only keys, whose values are read in steps.
+        read = self.keys.read(prefix, range_end=end, limit=limit, keys_only=True, sort_order="DESCEND")
+        response, _ = await self.keys.run([read])
+        page, items = response.responses[0].response_range, list["Item"]()
+        keys = [self.keys.name(each) for each in page.kvs]
+        while keys and sum(len(item.value) for item in items) <= MAX_TRANSACTION_BYTES:
+            items += (await self.get(keys[:_SAMPLE_ITEMS]))[0]
+            del keys[:_SAMPLE_ITEMS]
+        if page.more and not items:  # they were deleted meanwhile
+            return await self.page_back(prefix, before, limit)
+        return items, page.more or bool(keys)
+
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""
         return await measure_by_listing(self, prefix)

@@ -47,6 +47,7 @@ MAX_QUIET_PREFIXES: Final = 256
 _SETTLED: Final = "select *, @.settle(case when key is null then version end) from"
 _GET: Final = f"{_SETTLED} @.get($1)"
 _PAGE: Final = f"{_SETTLED} @.page($1, $2, $3, $4, $5, $6)"
+_PAGE_BACK: Final = f"{_SETTLED} @.page_back($1, $2, $3)"
 _IDENTITY: Final = """select concat_ws(' ', name, '@.gate'::regclass::oid,
     (select oid from pg_database where datname = current_database()),
     (select system_identifier from pg_control_system())) from @.store where @.durable() >= 0"""
@@ -124,6 +125,13 @@ class PostgresEngine:
             if len(self._quiet) > MAX_QUIET_PREFIXES:
                 del self._quiet[next(iter(self._quiet))]
         return found.items, found.is_cut or found.resume is not None, revision
+
+    async def page_back(self, prefix: str, before: str, limit: int) -> tuple[list[Item], bool]:
+        """See `Engine.page_back`."""
+        first, stop = encode_key(prefix), key_range(prefix)[1]
+        stop = min(encode_key(before), stop) if before else stop
+        found = Found.of(await self._lister.rows(_PAGE_BACK, first, stop, limit))
+        return found.items, found.is_cut
 
     async def measure(self, prefix: str) -> tuple[int, int]:
         """See `Engine.measure`."""

@@ -371,6 +371,18 @@ begin
     return query select * from @.read(chosen, with_values, most, {MAX_TRANSACTION_BYTES});
 end $$;
 
+create function @.page_back(first bytea, stop bytea, most int)
+returns setof @.found language plpgsql stable {PLANS} as $$
+declare durable bigint := @.durable(); needed bigint;
+begin
+    select max(revision) into needed from (select * from @.changes where revision > durable offset 0) c
+        having bool_or(key >= first and key < stop);
+    return next (null::bytea, null::bytea, coalesce(needed, durable), null::bigint, null::bigint);
+    return query select * from @.read(
+        array(select key from @.items where key >= first and key < stop order by key desc limit most + 1),
+        true, most, {MAX_TRANSACTION_BYTES});
+end $$;
+
 create function @.measure(first bytea, stop bytea, out keys bigint, out bytes bigint, out resume bytea)
 language plpgsql stable {PLANS} as $$
 begin
