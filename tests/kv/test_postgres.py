@@ -151,6 +151,59 @@ async def test_lease_of_a_dead_node_ends_and_frees_its_bytes(postgres, postgres_
         assert (await postgres.get(["living"]))[0]
 
 
+async def test_ending_a_lease_updates_each_total_once(postgres, sql):
+    lease = await postgres.grant_lease(Lease(600))
+    with contextlib.closing(StoreService(lambda: postgres)) as service:
+        ada, limits = service.usage("ada"), {"": 10_000, "1/": 10_000}
+        await ada.commit(Transaction({}, {"1/kept": b""}), limits, 0)
+        await ada.commit(Transaction({}, {f"{n % 2}/{n}": b"" for n in range(40)}, lease=lease), limits, 0)
+    sql(
+        "create sequence updates; grant all on updates to ada",
+        "create function note() returns trigger language plpgsql as $$ "
+        "begin perform nextval('updates'); return null; end $$",
+        "create trigger note after update on wetware_tests.usage for each row execute function note()",
+    )
+    await postgres.revoke_leases([lease])
+    assert sql("select last_value from updates", "select bytes from wetware_tests.usage").split() == [*"266"]
+
+
+async def test_write_leaves_a_locked_gate_by_itself_and_ignores_a_statement_timeout(postgres_address, sql):
+    sql(f"alter database {postgres_address.rpartition('/')[2]} set statement_timeout = '1s'")
+    async with postgres_engine(postgres_address) as engine:
+        await put(engine, "a")
+        blocker = await engine.database.dial(engine.database.current)
+        await blocker.execute("begin; lock table wetware_tests.gate")
+        with pytest.raises(BrokenError, match="is unavailable: another session has blocked writes"):
+            await put(engine, "b")
+        await blocker.close()
+        assert not (await engine.get(["b"]))[0]
+
+
+async def test_outage_extends_a_short_lease_once(postgres, sql):
+    from wetware.kv.postgres.writes import Step
+
+    postgres._tasks[1].cancel()  # the test ticks instead
+    await postgres.grant_lease(Lease(1))
+    for left in "10.0", "9.9":
+        sql("update wetware_tests.clock set ticked = ticked - interval '3.5s'")
+        await postgres._writer.write([Step("tick")])
+        assert left == sql(
+            "select round((ends - c.seconds)::numeric, 1) from wetware_tests.leases, wetware_tests.clock c"
+        )
+
+
+async def test_store_works_under_a_publication_of_all_tables(postgres, sql, monkeypatch):
+    from wetware.kv.postgres.writes import Step
+
+    monkeypatch.setattr("wetware.kv.postgres.engine.MAX_HISTORY_BYTES", 0)
+    sql("create publication everything for all tables")
+    first = await put(postgres, "a")
+    await postgres._writer.write([Step("tick"), Step("put", b"a", 0, b"")])
+    await put(postgres, "a")
+    await postgres.trim()
+    assert int(sql("select min(revision) from wetware_tests.synced")) > first
+
+
 async def test_limit_counts_existing_records_and_no_node_holds_them(postgres, sql):
     await postgres.get([])
     sql(r"""insert into wetware_tests.items select '\x00'::bytea || ('held/ada/' || md5(n::text))::bytea,
@@ -225,7 +278,7 @@ def test_schema_does_not_change_without_its_version():
 
     lines = resources.files("wetware.kv.postgres").joinpath("schema.sql").read_text().splitlines()
     code = " ".join(word for line in lines for word in line.partition("--")[0].split())
-    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "3b4762482881")
+    assert (SCHEMA_VERSION, sha256(code.encode()).hexdigest()[:12]) == (1, "370022a090ab")
 
 
 async def test_nodes_create_one_schema_for_each_namespace_together(postgres_address):
@@ -258,6 +311,16 @@ async def test_running_node_does_not_replace_a_lost_schema(postgres, sql, monkey
     sql("drop schema wetware_tests cascade")
     with pytest.raises(BrokenError, match="is gone: restore it"):
         await put(postgres, "a")
+
+
+async def test_error_for_a_service_file_does_not_reveal_the_password(monkeypatch, tmp_path, caplog):
+    (tmp_path / "services").write_text(f"[shop]\nhost=127.0.0.1\nport={reserve_port()}\npassword=ab%cdef\n")
+    monkeypatch.setenv("PGSERVICEFILE", str(tmp_path / "services"))
+    async with postgres_engine("postgres://?service=shop") as engine:
+        with pytest.raises(LocalError, match="cannot parse the service file") as raised:
+            await put(engine, "a")
+        assert "cdef" not in f"{raised.value} {await engine.status()} {caplog.text}"
+        assert not any(task.done() for task in engine._tasks)
 
 
 async def test_variables_and_tls_settings_of_libpq_apply(monkeypatch, tmp_path, caplog):
@@ -313,9 +376,11 @@ async def test_transaction_pooler_works_also_through_a_restart_of_the_server():
             versions = await asyncio.gather(*(put(each, f"k{n}") for n in range(20) for each in (one, two)))
             assert [event.version for event in await watch] == sorted(versions)
             assert len([item async for page in (await one.snapshot())[2] for item in page]) == 20
+            server.sql("alter user ada set statement_timeout = '5min'")
             server.crash()
             server.start()
             assert await put(one, "k") > max(versions) + 1000
+            assert "statement_timeout of 5min" in (await one.status())[1][0]
 
 
 # --- operating

@@ -4,13 +4,14 @@ import asyncio
 import contextlib
 import itertools
 import random
+import re
 import shutil
 import subprocess
 import time
 from collections import Counter
 
 import pytest
-from postgres_server import NEEDS_POSTGRES, USER, postgres_engine, postgres_servers
+from postgres_server import NEEDS_POSTGRES, PASSWORD, USER, postgres_engine, postgres_servers
 from waiting import until
 
 from wetware.errors import BrokenError, LimitError, OutcomeUnknownError
@@ -187,7 +188,10 @@ async def test_history_is_linearizable_through_crashes(another, connect):
     assert await engines[0].identity() == identity
 
 
-async def test_history_is_linearizable_through_a_failover_to_a_synchronous_standby(another, connect):
+async def test_history_is_linearizable_through_a_failover_to_a_synchronous_standby(
+    another, connect, monkeypatch
+):
+    monkeypatch.setattr("wetware.kv.postgres.setup._LOCAL_NAME", re.compile(r""))  # as on two machines
     primary, standby = another().create(LAZY_LOG), another()
     address = primary.address(primary.new_database(), standby.port, primary.port)
     await standby_of(primary, standby)
@@ -305,6 +309,44 @@ async def test_nothing_is_shown_before_the_standby_has_it(another, connect, monk
     assert events == [("new", b"", version)]
 
 
+async def test_write_whose_wait_for_the_standby_is_cancelled_has_an_unknown_outcome(another, connect):
+    server = another().create("-cclient_min_messages=error")
+    engine = await connect(server.address(server.new_database()))
+    await put(engine, "old")
+    server.sql("alter system set synchronous_standby_names = 'missing'", "select pg_reload_conf()")
+
+    async def write():
+        while True:  # the setting takes a moment
+            await put(engine, "new")
+
+    writing = asyncio.create_task(write())
+    cancel = "select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'"
+    await until(lambda: writing.done() or server.sql(cancel) is None)
+    with pytest.raises(OutcomeUnknownError, match="wait for the synchronous standby was cancelled"):
+        await writing
+
+
+@pytest.mark.parametrize("has_service_file", [False, True])
+async def test_nodes_leave_a_primary_that_was_made_read_only(
+    another, connect, monkeypatch, tmp_path, has_service_file
+):
+    old, new = another().create(), another()
+    address = old.address(database := old.new_database(), old.port, new.port)
+    if has_service_file:
+        (tmp_path / "services").write_text(f"[shop]\nhost=127.0.0.1,127.0.0.1\nport={old.port},{new.port}\n")
+        monkeypatch.setenv("PGSERVICEFILE", str(tmp_path / "services"))
+        address = f"postgres://ada:{PASSWORD}@/{database}?service=shop"
+    engine = await connect(address)
+    await engine.get(["new"])
+    await put(engine, "old")
+    new.copy_from(old)
+    old.sql("alter system set default_transaction_read_only = on", "select pg_reload_conf()")
+    await until(lambda: old.sql("show transaction_read_only") == "on")
+    new.start()
+    await retried(lambda: put(engine, "new"))
+    assert (await engine.get(["new"]))[0]
+
+
 async def test_status_reports_an_asynchronous_replica(another, connect, monkeypatch):
     monkeypatch.setattr("wetware.kv.postgres.engine.REPORT_TIMEOUT_SECONDS", 60)
     monkeypatch.setattr("wetware.kv.postgres.status.PROBE_TIMEOUT_SECONDS", 60)
@@ -320,6 +362,11 @@ async def test_status_reports_an_asynchronous_replica(another, connect, monkeypa
         return (await engine.status())[1]
 
     await until(problems, lambda found: not found)
+    (second := another()).copy_from(primary, standby=True)
+    second.start()
+    for names, is_safe in ("*", False), ("FIRST 2 (*)", True), ("ANY 1 (*)", False):
+        primary.sql(f"alter system set synchronous_standby_names = '{names}'", "select pg_reload_conf()")
+        await until(problems, lambda found, is_safe=is_safe: ("replicas (1)" not in str(found)) == is_safe)
     standby.sql("select pg_promote()")
     await until(problems, lambda found: "all accept writes" in " ".join(found))
 
@@ -340,6 +387,19 @@ async def test_tokens_rise_and_watches_fail_each_time_the_server_goes_back(anoth
             await watch
         assert [item.key for item in (await retried(lambda: engine.get(["kept", "lost"])))[0]] == ["kept"]
         assert await retried(lambda: engine.grant_lease(Lease(60))) > token
+
+
+async def test_tokens_rise_when_an_earlier_copy_takes_the_name_of_the_database(another):
+    server = another().create()
+    address = server.address(database := server.new_database())
+    async with postgres_engine(address) as engine:
+        await put(engine, "kept")
+    server.sql(f"create database saved template {database} owner ada")
+    async with postgres_engine(address) as engine:
+        token = await put(engine, "lost")
+    server.sql(f"drop database {database} with (force)", f"alter database saved rename to {database}")
+    async with postgres_engine(address) as engine:
+        assert await put(engine, "new") > token
 
 
 async def test_every_kind_of_copy_has_another_identity_and_higher_tokens(another, connect):

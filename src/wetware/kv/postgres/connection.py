@@ -15,6 +15,7 @@ Tests: `tests/kv/test_postgres.py` and `test_postgres_faults.py`.
 from __future__ import annotations
 
 import asyncio
+import configparser
 import logging
 import math
 from typing import TYPE_CHECKING, Final
@@ -42,13 +43,17 @@ if TYPE_CHECKING:
 
     from wetware.kv.postgres.address import Endpoint, PostgresAddress
 
-__all__ = ["FAILURES", "Connection", "Database", "UnreachableError", "describe"]
+__all__ = ["FAILURES", "IS_READ_ONLY", "Connection", "Database", "UnreachableError", "describe"]
 
 CALL_TIMEOUT_SECONDS: Final = 10.0
 RECONNECT_SECONDS: Final = 10.0
 """How long a request waits for a server that has worked before, since it may just be restarting."""
 RETRY_INTERVAL_SECONDS: Final = 0.1
 FAILURES: Final = (OSError, asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError)
+IS_READ_ONLY: Final = "select current_setting('transaction_read_only')::boolean"
+"""True on a standby, and on a former primary that is fenced by its settings."""
+_OVERRIDE_SETTINGS: Final = """select set_config('client_min_messages', 'warning', false),
+    set_config(name, '0', false) from pg_settings where name in ('statement_timeout', 'transaction_timeout')"""
 _REJECTIONS: Final = (
     LocalError,
     ValueError,  # an invalid option, or a certificate that cannot be verified
@@ -86,7 +91,7 @@ class Database:
 
     Attributes:
         current: the server that was the primary at the last connection.
-        generation: increases when a server has stopped responding. Older connections are then not used.
+        generation: increases when a server stops responding or writing. Older connections are then not used.
     """
 
     def __init__(self, address: PostgresAddress, ns: str) -> None:
@@ -105,15 +110,21 @@ class Database:
             await asyncio.wait(pending)
 
     async def dial(self, endpoint: Endpoint) -> asyncpg.Connection:
-        """Connect to one server, whether or not it is the primary. Raises the errors of asyncpg."""
-        return await asyncpg.connect(
-            self.address.driver_uri,
-            host=endpoint.host or None,
-            port=endpoint.port if endpoint.host else None,
-            timeout=self.address.connect_seconds,
-            target_session_attrs=SessionAttribute.any,
-            statement_cache_size=0,
-        )
+        """Connect to one server, whether or not it is the primary. Raises `LocalError`, or as asyncpg."""
+        try:
+            return await asyncpg.connect(
+                self.address.driver_uri,
+                host=endpoint.host or None,
+                port=endpoint.port if endpoint.host else None,
+                timeout=self.address.connect_seconds,
+                # Without a host, asyncpg chooses among those of a service file.
+                target_session_attrs=SessionAttribute.any if endpoint.host else SessionAttribute.read_write,
+                statement_cache_size=0,
+            )
+        except configparser.Error:  # its text may quote the password
+            raise LocalError(
+                "cannot parse the service file; if its password has a '%', move that to ~/.pgpass"
+            ) from None
 
     async def connect(self) -> tuple[asyncpg.Connection, bool]:
         """Return a connection on which the store is usable, and whether it goes through a pooler.
@@ -146,9 +157,13 @@ class Database:
         connection = await self.dial(endpoint)
         timer = asyncio.get_running_loop().call_later(CALL_TIMEOUT_SECONDS, connection.terminate)
         try:
-            ((is_standby, pid),) = await connection.fetch("select pg_is_in_recovery(), pg_backend_pid()")
-            if is_standby:
-                raise ConnectionError("it is a standby")
+            ((is_read_only, pid),) = await connection.fetch(f"{IS_READ_ONLY}, pg_backend_pid()")
+            if is_read_only:
+                if endpoint == self.current:
+                    self.generation += 1
+                raise ConnectionError("it is a standby, or read-only")
+            if not (is_pooled := pid != connection.get_server_pid()):
+                await connection.execute(_OVERRIDE_SETTINGS)
             await _uncancelled(
                 asyncio.create_task(self.schema.prepare(connection, self.address.server_names))
             )
@@ -160,7 +175,7 @@ class Database:
         if self._has_reported_outage:
             log.warning("PostgreSQL at %s serves the store now", endpoint)
         self.current, self._has_reported_outage = endpoint, False
-        return connection, pid != connection.get_server_pid()
+        return connection, is_pooled
 
 
 class Connection:
@@ -180,7 +195,7 @@ class Connection:
         self._lock = asyncio.Lock()
         self._task: asyncio.Task[list[asyncpg.Record]] | None = None
         self._failure, self._failed_at = "", -math.inf
-        self._is_in_transaction = False
+        self._is_in_transaction = self._was_wait_cancelled = False
         self.is_pooled = False
         database.connections.add(self)
 
@@ -243,7 +258,8 @@ class Connection:
         except UnreachableError as error:
             self._failure, self._failed_at = str(error), asyncio.get_running_loop().time()
             raise
-        self._generation, self._statements = database.generation, {}
+        self._generation, self._statements, self._was_wait_cancelled = database.generation, {}, False
+        self._open.add_log_listener(self._on_warning)
         return self._open
 
     async def _send(
@@ -254,20 +270,31 @@ class Connection:
         try:
             if self.is_pooled:
                 is_sent = True
-                return await connection.fetch(self._database.schema.qualify(sql), *arguments)
-            if sql not in self._statements:
-                if self._on_change is not None and not self._statements:
-                    await connection.add_listener(self._database.schema.name, self._on_notification)
-                self._statements[sql] = await connection.prepare(self._database.schema.qualify(sql))
-            is_sent = True
-            return await self._statements[sql].fetch(*arguments)
+                rows = await connection.fetch(self._database.schema.qualify(sql), *arguments)
+            else:
+                if sql not in self._statements:
+                    if self._on_change is not None and not self._statements:
+                        await connection.add_listener(self._database.schema.name, self._on_notification)
+                    self._statements[sql] = await connection.prepare(self._database.schema.qualify(sql))
+                is_sent = True
+                rows = await self._statements[sql].fetch(*arguments)
+            if self._was_wait_cancelled:
+                raise ConnectionError("its wait for the synchronous standby was cancelled")
         except FAILURES as error:
+            if isinstance(error, asyncpg.ReadOnlySQLTransactionError):
+                self._database.generation += 1
             if getattr(error, "sqlstate", "") not in (SqlState.STALLED, SqlState.UNSETTLED):
                 connection.terminate()
             cause = TimeoutError() if timer.when() <= asyncio.get_running_loop().time() else error
             raise self._translate(cause, may_have_written=is_write and is_sent) from None
         finally:
             timer.cancel()
+        return rows
+
+    def _on_warning(self, _connection: object, message: object) -> None:
+        # The text depends on the server's language, and the code is that of any warning.
+        if getattr(message, "server_source_function", "") == "SyncRepWaitForLSN":
+            self._was_wait_cancelled = True
 
     def _give_up(self, connection: asyncpg.Connection) -> None:
         self._database.generation += 1

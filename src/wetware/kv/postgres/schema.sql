@@ -15,8 +15,8 @@
 -- Any change to this file needs a new `SCHEMA_VERSION`, and a migration.
 
 create table @.store (version int not null, name uuid not null, addresses text[] not null,
-    trimmed bigint not null, restore text);
-insert into @.store values ({SCHEMA_VERSION}, gen_random_uuid(), '{}', 0, null);
+    trimmed bigint not null, restore text, timeline text);
+insert into @.store values ({SCHEMA_VERSION}, gen_random_uuid(), '{}', 0);
 
 -- Unlogged, so it is empty after a crash, on a promoted standby, and in a base backup.
 create unlogged table @.server (run text not null, entered bigint not null);
@@ -54,20 +54,44 @@ create index on @.synced (revision);
 insert into @.synced values (0);
 
 -- Leases end by a clock that stands still while no node can reach the database.
-create table @.leases (number bigint primary key, seconds float8 not null, ends float8 not null)
-    with (vacuum_truncate = false);
+create table @.leases (number bigint primary key, seconds float8 not null, ends float8 not null,
+    is_extended boolean not null default false) with (vacuum_truncate = false);
 create table @.clock (seconds float8 not null, ticked timestamptz not null) with (vacuum_truncate = false);
 insert into @.clock values (0, now());
 
 create table @.usage (records bytea, prefix bytea, bytes bigint not null, counted_to bytea not null,
     primary key (records, prefix)) with (fillfactor = 50, vacuum_truncate = false);
 
+-- A publication of all tables forbids updates and deletions in those without a key or an identity.
+alter table @.store replica identity full;
+alter table @.synced replica identity full;
+alter table @.clock replica identity full;
+
 -- --- durability
 
 -- Changes with each start of the server, and in a dump's or a template's copy.
-create function @.run() returns text language sql stable as $$
-    select extract(epoch from pg_postmaster_start_time())::text || ' ' || current_database()::text || ' '
-        || '@.gate'::regclass::oid::text $$;
+create function @.run() returns text language plpgsql stable as $$
+begin
+    return concat_ws(' ', extract(epoch from pg_postmaster_start_time()), '@.gate'::regclass::oid,
+        (select oid from pg_database where datname = current_database()));
+end $$;
+
+-- Changes when a standby is promoted, or a backup is recovered from an archive.
+create function @.timeline() returns text language plpgsql as $$
+begin
+    return left(pg_walfile_name(pg_current_wal_lsn()), 8);
+exception when others then -- a service may hide its log
+    return '';
+end $$;
+
+-- The wait is limited, because a backend goes on waiting after its node has given up.
+create function @.lock_gate() returns void language plpgsql set lock_timeout = '{STALL_SECONDS}s' as $$
+begin
+    lock table @.gate in exclusive mode;
+exception when lock_not_available then
+    raise 'another session has blocked writes for {STALL_SECONDS} s: find it in pg_locks'
+        using errcode = '{STALLED}';
+end $$;
 
 -- Returns the last durable revision.
 create function @.durable() returns bigint language plpgsql stable as $$
@@ -128,14 +152,16 @@ begin
 end $$;
 
 -- Opens the store after a start of the server. A server that has started under an address which no node has
--- used before is a copy, so the store gets a new name.
-create procedure @.enter(target bigint, used text[]) language plpgsql as $$
+-- used before is a copy, so the store gets a new name. On a new timeline, only the `remote` addresses count.
+create procedure @.enter(target bigint, used text[], remote text[]) language plpgsql as $$
 begin
     set local synchronous_commit = off;
-    lock table @.gate in exclusive mode;
+    perform @.lock_gate();
     if not exists (select from @.server where run = @.run()) then
         perform @.skip(target);
-        update @.store set name = gen_random_uuid(), addresses = used where not addresses && used;
+        update @.store set name = gen_random_uuid(), addresses = used
+            where not addresses && case when timeline = @.timeline() then used else remote end;
+        update @.store set timeline = @.timeline();
         update @.leases set ends = (select seconds from @.clock) + seconds + {RECONNECT_SECONDS};
     end if;
     update @.store set addresses = array(select distinct unnest(addresses || used)) where not addresses @> used;
@@ -184,9 +210,10 @@ declare
     revisions bigint[] := array_fill(null::bigint, array[cardinality(kinds)]);
     start int := 0; stop int; refused int := 0; amount bigint; wrote boolean := false;
     renewed bigint[] := '{}'; ended bigint[] := '{}';
-    kind text; k bytea; n bigint; v bytea; old_size int; growth bigint; moment float8; gone record;
+    kind text; k bytea; n bigint; v bytea; old_size int; growth bigint; moment float8; passed float8;
+    gone record;
 begin
-    lock table @.gate in exclusive mode;
+    perform @.lock_gate();
     durable := @.durable();
     select * into t from @.totals order by revision desc limit 1;
     first_revision := t.revision;
@@ -196,14 +223,23 @@ begin
         if kind = 'end' then
             if cardinality(ended) > 0 then
                 delete from @.leases where number = any(ended);
-                for gone in delete from @.items where lease <> 0 and lease = any(ended) returning key, value loop
-                    if @.is_usage_record(gone.key) then perform @.recount(gone.key, gone.value, null); end if;
-                    insert into @.changes values (t.revision + 1, gone.key, null);
-                    t.keys := t.keys - 1; t.bytes := t.bytes - length(gone.key) - length(gone.value);
-                    t.changes := t.changes + 1; t.changed_bytes := t.changed_bytes + length(gone.key);
-                    wrote := true;
-                end loop;
-                ended := '{}';
+                -- One update for each total: each further one would visit all the row's earlier versions.
+                with deleted as (
+                    delete from @.items where lease <> 0 and lease = any(ended) returning key, value,
+                        case when @.is_usage_record(key) then substr(key, 1, length(key) - 32) end account
+                ), logged as (
+                    insert into @.changes select t.revision + 1, key, null from deleted
+                ), freed as (
+                    update @.usage u set bytes = u.bytes - f.bytes from (
+                        select records, prefix, sum(@.counted(value, prefix)) bytes
+                        from deleted join @.usage on records = account and key <= counted_to group by 1, 2) f
+                    where (u.records, u.prefix) = (f.records, f.prefix)
+                )
+                select count(*) items, coalesce(sum(length(key)), 0) key_bytes,
+                    coalesce(sum(length(value)), 0) value_bytes into gone from deleted;
+                t.keys := t.keys - gone.items; t.bytes := t.bytes - gone.key_bytes - gone.value_bytes;
+                t.changes := t.changes + gone.items; t.changed_bytes := t.changed_bytes + gone.key_bytes;
+                wrote := wrote or gone.items > 0; ended := '{}';
             end if;
             t.revision := t.revision + wrote::int;
             results := array_append(results, refused::bigint);
@@ -262,11 +298,15 @@ begin
             renewed := array_append(renewed, n);
         elsif kind = 'tick' then
             -- A long pause is an outage, and hardly counts.
-            update @.clock set ticked = clock_timestamp(), seconds = seconds + (
-                    select case when passed between 0 and {MAX_TICK_SECONDS} then passed else 0.1 end
-                    from (select extract(epoch from clock_timestamp() - ticked)::float8 passed) p)
+            select extract(epoch from clock_timestamp() - ticked) into passed from @.clock;
+            update @.clock set ticked = clock_timestamp(),
+                    seconds = seconds + case when passed between 0 and {MAX_TICK_SECONDS} then passed else 0.1 end
                 returning seconds into moment;
-            update @.leases set ends = moment + seconds where number = any(renewed);
+            update @.leases set ends = moment + seconds, is_extended = false where number = any(renewed);
+            if passed > {MAX_TICK_SECONDS} then -- once for each renewal, or frequent pauses would keep all leases
+                update @.leases set ends = moment + {RECONNECT_SECONDS}, is_extended = true
+                    where ends < moment + {RECONNECT_SECONDS} and not is_extended;
+            end if;
             ended := array(select number from @.leases where ends < moment);
         end if;
     end loop;

@@ -36,7 +36,7 @@ class SqlState(StrEnum):
     NOT_ENTERED = "WW001"
     """The server has restarted. Nothing was done."""
     STALLED = "WW002"
-    """The server waits for a standby. Nothing was done."""
+    """The server waits for a standby, or the gate stays locked. Nothing was done."""
     UNSETTLED = "WW003"
     """The changes were applied, but may not be durable."""
     REFUSED = "WW004"
@@ -49,7 +49,7 @@ _CONSTANTS: Final = {
     "MAX_TRANSACTION_BYTES": MAX_TRANSACTION_BYTES,
     "MAX_READ_BYTES": MAX_READ_BYTES,
     "MAX_TICK_SECONDS": 2 * TICK_SECONDS,
-    "RECONNECT_SECONDS": 10,  # added to all leases after a restart: nodes may still wait for the old server
+    "RECONNECT_SECONDS": 10,  # what leases get after an outage: nodes may still wait on a dead connection
     "STALL_SECONDS": 5,
     "STEP": 10_000,  # the rows that one statement visits
     "COUNT_STEP": 2000,  # the same under the gate
@@ -57,6 +57,10 @@ _CONSTANTS: Final = {
     "PLANS": "set enable_seqscan = off set enable_bitmapscan = off set jit = off "
     "set plan_cache_mode = force_generic_plan",
 }
+_LOCAL_NAME: Final = re.compile(
+    r"(/.*|(.*\.)?localhost\.?:\d+|(127\.[\d.]+|0\.0\.0\.0|\[::1?\]):\d+)?", re.IGNORECASE
+)
+"""The names that lead to another server on each machine: sockets, loopback, and the default."""
 _INSPECT: Final = """select current_setting('server_version_num')::int / 10000,
     current_setting('default_transaction_isolation'), to_regnamespace('@') is not null,
     exists (select from pg_tables where schemaname = '@' and tablename = 'store')"""
@@ -101,7 +105,8 @@ class Schema:
         if not is_entered:
             # Every restart skips. Full gaps would add up, and put the store ahead of the clock.
             target = revision_after_gap(revision, now, skipped_to=int(now * 1_000_000))
-            await connection.execute(self.qualify("call @.enter($1, $2)"), target, addresses)
+            remote = [each for each in addresses if not _LOCAL_NAME.fullmatch(each)]
+            await connection.execute(self.qualify("call @.enter($1, $2, $3)"), target, addresses, remote)
 
     async def _create(self, connection: asyncpg.Connection, *, has_schema: bool) -> None:
         if self._was_found:  # an empty store in its place would look like the loss of all data
