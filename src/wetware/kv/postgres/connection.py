@@ -53,7 +53,8 @@ FAILURES: Final = (OSError, asyncpg.PostgresError, asyncpg.InterfaceError, async
 IS_READ_ONLY: Final = "select current_setting('transaction_read_only')::boolean"
 """True on a standby, and on a former primary that is fenced by its settings."""
 _OVERRIDE_SETTINGS: Final = """select set_config('client_min_messages', 'warning', false),
-    set_config(name, '0', false) from pg_settings where name in ('statement_timeout', 'transaction_timeout')"""
+    set_config(name, '0', false) from pg_settings
+    where name in ('statement_timeout', 'transaction_timeout')"""
 _REJECTIONS: Final = (
     LocalError,
     ValueError,  # an invalid option, or a certificate that cannot be verified
