@@ -7,6 +7,7 @@ import contextlib
 import logging
 import re
 from functools import partial
+from itertools import batched
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
 from wetware.base.keyword_arguments import to_seconds
@@ -24,7 +25,7 @@ from wetware.work.results import read_value
 
 if TYPE_CHECKING:
     import datetime as dt
-    from collections.abc import AsyncGenerator, Awaitable, Callable
+    from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 
     from wetware.kv.core.transaction import Event
     from wetware.work.access import Access
@@ -38,6 +39,9 @@ _BATCHING_THRESHOLD_JOBS: Final = 32
 """The number of unfinished jobs above which `results` fetches changes in batches."""
 _MAX_LISTED_TASKS: Final = 100
 """How much of a backlog `results` reads at a time. It only needs to know whether any task is left."""
+_RECORDS_PER_READ: Final = 250
+MAX_KEPT_RESULT_BYTES: Final = 4 << 20
+"""How much of its listing `results` keeps, so that it need not read those results twice."""
 BATCHING_INTERVAL_SECONDS: Final = 0.05
 """The time between two requests for changes. One response per change would slow the node down."""
 
@@ -65,21 +69,62 @@ class QueueRecords:
     async def _send_request(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.call_with_record_store(lambda work: request(work.narrowed(f"{self.name}/")))
 
-    async def _list_records(self, prefix: str, since: int = 0) -> list[Item]:
-        """Return the records with a prefix whose version is above `since`."""
+    async def _pages(self, prefix: str, since: int = 0) -> AsyncIterator[list[Item]]:
+        """Yield the records with a prefix whose version is above `since`, one page at a time."""
 
-        async def listed(store: Store) -> list[Item]:
-            found: list[Item] = []
-            more = True
-            while more:
-                page = await store.capability.list(
-                    prefix=prefix, after=found[-1].key if found else "", since=max(since, 0)
-                )
-                found += map(item_from_message, page.items)
-                more = page.more
-            return found
+        async def listed(store: Store) -> tuple[list[Item], bool]:
+            page = await store.capability.list(prefix=prefix, after=after, since=max(since, 0))
+            return [*map(item_from_message, page.items)], page.more
 
-        return await self._send_request(listed)
+        after, more = "", True
+        while more:
+            items, more = await self._send_request(listed)
+            if items:
+                after = items[-1].key
+                yield items
+
+    async def _list_records(self, prefix: str) -> list[Item]:
+        return [item async for page in self._pages(prefix) for item in page]
+
+    async def _with_attempts(self, items: Sequence[Item]) -> AsyncIterator[tuple[Item, Item | None]]:
+        """Pair tasks or results with the records of their attempts."""
+        for batch in batched(items, _RECORDS_PER_READ, strict=False):
+            keys = [self._attempts + item.key.partition("/")[2] for item in batch]
+            found = await self._get(*keys)
+            for item, key in zip(batch, keys, strict=True):
+                yield item, found.get(key)
+
+    async def _results_by_key(self) -> AsyncIterator[tuple[Item, Item | None]]:
+        """Yield each result with its attempts."""
+        async for page in self._pages(self._results):
+            async for pair in self._with_attempts(page):
+                yield pair
+
+    async def _results_by_version(self, after: int, until: int) -> AsyncIterator[tuple[Item, Item | None]]:
+        """Yield the results in a range of versions with their attempts, oldest first.
+
+        The store lists by key, so this sorts the keys. Beyond a small listing, it reads the values again.
+        """
+        listed: list[tuple[int, str, int]] = []
+        kept: dict[str, Item] = {}
+        size = 0
+        async for page in self._pages(self._results, after):
+            listed += [(item.version, item.key, len(item.value)) for item in page if item.version <= until]
+            if (size := size + sum(len(item.value) for item in page)) <= MAX_KEPT_RESULT_BYTES:
+                kept |= {item.key: item for item in page}
+        listed.sort(reverse=True)
+        while listed:
+            batch, size = dict[str, int](), 0
+            while listed and len(batch) < _RECORDS_PER_READ and size < MAX_TRANSACTION_BYTES:
+                version, key, length = listed.pop()
+                batch[key], size = version, size + length
+            found = {key: kept.pop(key) for key in batch if key in kept}
+            if missing := batch.keys() - found.keys():
+                found |= await self._get(*missing)
+            # A result that has changed since the listing is left to the watch.
+            unchanged = [found[key] for key in batch if key in found and found[key].version == batch[key]]
+            async for pair in self._with_attempts(unchanged):
+                yield pair
 
     async def _some_unfinished(self) -> tuple[set[str], bool]:
         """Return the keys of some unfinished tasks, and whether there are more."""
@@ -100,8 +145,8 @@ class QueueRecords:
 
         return await self._send_request(get)
 
-    async def _records_by_key(self, kind: str, since: int = 0) -> dict[str, Item]:
-        return {item.key.removeprefix(kind): item for item in await self._list_records(kind, since)}
+    async def _records_by_key(self, kind: str) -> dict[str, Item]:
+        return {item.key.removeprefix(kind): item for item in await self._list_records(kind)}
 
     async def waiting(self) -> list[WaitingReason]:
         """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
@@ -160,13 +205,10 @@ class QueueRecords:
             # that resumes from the newer version would never see. So results after `since` are left to the
             # watch.
             since = await self._send_request(Store.revision)
-            listed = [
-                item for item in await self._list_records(self._results, after) if item.version <= since
-            ]
-            runs = await self._records_by_key(self._attempts, after) if listed else {}
-            for item in sorted(listed, key=lambda item: item.version):
-                after = item.version
-                yield await self._load_result_with_attempts(item, runs.get(item.key.partition("/")[2]))
+            listed, runs = False, dict[str, Item]()
+            async for item, its_runs in self._results_by_version(after, since):
+                listed, after = True, item.version
+                yield await self._load_result_with_attempts(item, its_runs)
             if unfinished:
                 await self.warn_if_waiting()
             if not (unfinished or follow or listed):  # after a yield, `unfinished` may be out of date

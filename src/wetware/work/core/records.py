@@ -8,7 +8,7 @@
     work/ACCOUNT/NAME/item/KEY      pins the blobs of a job's item and files
     work/ACCOUNT/NAME/done/KEY      the result of a job (`results.py`)
     work/ACCOUNT/NAME/runs/KEY      the attempts of a job, written together with each claim and each outcome
-    work/ACCOUNT/NAME/old/KEY       a task that is due when this result expires
+    work/ACCOUNT/NAME/old/KEY       a task that is due when this result expires (`node/sweeper.py`)
     holder/NUMBER                   the node that holds the lease with this number
 
 A *task* is a record that one node at a time runs. `schedule.py` chooses tasks by `begun`, `holder`, `due` and

@@ -13,7 +13,9 @@
   `reply_order.py` orders the replies.
 - `turn_children.py` has the functions that a turn starts, and `inherited_answers.py` gives a successor the
   answers that its predecessor has left.
-- `timer_runners.py` adds scheduled jobs, and deletes expired results.
+- `timer_runners.py` adds scheduled jobs.
+
+`sweeper.py` deletes expired results, and `quota.py` limits an account's bytes.
 
 `names.py`, `grants.py` and `secret_store.py` turn stored options into live resources. Work that calls a
 worker by name is postponed before its claim while there is none (`named_objects.py`). A record names the

@@ -10,6 +10,7 @@
    tasks by then. Jobs continue, since rule 2 protects their results.
 4. A node whose clock has jumped too far starts nothing.
 5. If a task cannot be claimed, only that task is held (`task_runner.py`). All other work continues.
+6. A node neither loads nor keeps the records of finished work (`work/unfinished.py`, `sweeper.py`).
 
 Tests: `tests/work/` and `tests/cli/test_cli_work.py`.
 """
@@ -37,18 +38,19 @@ from wetware.kv.core.transaction import (
 from wetware.kv.named_blobs import NOT_REPLICATED
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
-from wetware.work.core.functions import REPLY_PREFIX
 from wetware.work.core.groups import GROUP_CLAIM_PREFIX, group_claim_records
-from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
+from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, QueueClaim, RecordKey
 from wetware.work.core.waiting import OUTCOME_NOT_STORED, WaitingReason, waiting_reason_key
 from wetware.work.function_children import cancel_children
 from wetware.work.node.cpu_load import CPU_SAMPLE_SECONDS
 from wetware.work.node.node_lease import LEASE_CHECK_INTERVAL_SECONDS, NodeLease
+from wetware.work.node.quota import WorkQuota
+from wetware.work.node.sweeper import Sweeper
 from wetware.work.pacing import Pacer
+from wetware.work.unfinished import changes_of_work, unfinished_work
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 
     from wetware.kv.client import HeldLease
     from wetware.kv.core.transaction import Committed, Item
@@ -126,7 +128,7 @@ class Claimer:
         self.check_placement = check_placement
         self._node_lease = lease or NodeLease(store, name)
         self.admission = admission
-        self.quota = quota or WorkQuota()
+        self.quota = quota or WorkQuota(store)
         self.mine = 0
         self.cut_off = self._node_lease.cut_off
         self._stores = {space: store.with_space(space) for space in Space}
@@ -145,7 +147,14 @@ class Claimer:
         for runner in self._runners:
             for kind in dict.fromkeys((runner.kind, *runner.follows)):
                 self._followers.setdefault(kind, []).append(runner)
+        self._sweeper = Sweeper(
+            self._store, self._now, lambda: not self._draining and self._clock.is_clock_trustworthy()
+        )
         self._random = random.Random()  # noqa: S311 - not used for security
+
+    @staticmethod
+    def _now() -> float:
+        return time.time()
 
     async def run(self) -> None:
         """Claim and run tasks until cancelled."""
@@ -251,6 +260,7 @@ class Claimer:
                 tasks.create_task(self._watch_records())
                 tasks.create_task(self._monitor_lease())
                 tasks.create_task(self._write_waiting_reasons())
+                tasks.create_task(self._sweeper.run())
                 for runner in self._runners:
                     tasks.create_task(self._claim_loop(runner))
         except BaseExceptionGroup as group:
@@ -288,20 +298,17 @@ class Claimer:
                 self.quota.reset_usage()
                 for runner in self._runners:
                     runner.clear_cached_records()
-                # Load the leases first: a task whose holder is unknown would count as free.
-                for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
-                    async for item in self._store.items(prefix):
-                        await pacer.before(item.value, item.version)
-                        # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
-                        # exceed the queue's limit. The watch delivers it later, after the tasks that were
-                        # claimed with it.
-                        if item.version <= since or not _serializes_claims(item.key):
-                            self._dispatch_change(item.key, item.value, item.version, item.created)
+                async for item in unfinished_work(self._store, self._followers, self._sweeper.on_unread):
+                    await pacer.before(item.value, item.version)
+                    # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim exceed
+                    # the queue's limit. The watch delivers it later, after the tasks that were claimed with it.
+                    if item.version <= since or not _serializes_claims(item.key):
+                        self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.on_synced()
                 self._wake()
                 while True:
-                    events, since = await self._store.changes("", since)
+                    events, since = await changes_of_work(self._store, self._followers, since)
                     for key, value, version in events:
                         await pacer.before(value, version)
                         if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
@@ -316,13 +323,14 @@ class Claimer:
 
     def _dispatch_change(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
         if (place := RecordKey.parse(key)) is not None:
-            self.quota.record_change(place, value)
+            if not created:  # a change, not a loaded record
+                self.quota.record_change(place, value, version)
+                self._sweeper.on_change(place, value)
             for runner in self._followers.get(place.kind, ()):
                 if created and place.kind == runner.kind:
                     runner.schedule.set_creation_version(place, created)
                 runner.on_change(place, value, version)
-                if place.kind != REPLY_PREFIX:  # each call of a function writes one, and none affects a claim
-                    runner.wakeup.set()
+                runner.wakeup.set()
         elif key.startswith(LEASE_HOLDER_PREFIX):
             number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
             for runner in self._runners:
@@ -403,7 +411,7 @@ class Claimer:
                 _check_fits([choice.group_claim.key] if choice.group_claim else [], claim.put, claim.delete)
             except BrokenError, ClosedError:
                 raise
-            except Exception as error:  # noqa: BLE001 - rule 6
+            except Exception as error:  # noqa: BLE001 - rule 5
                 runner.postpone(choice.place, error)
                 continue
             size += sum(len(value) + 4 * len(key) for key, value in claim.put.items())
@@ -474,16 +482,21 @@ class Claimer:
     async def _read_task_records(self, choices: list[ClaimCandidate]) -> list[Item]:
         return await self._store.get_all([str(choice.place) for choice in choices])
 
-    async def read_record(self, key: str) -> Item | None:
-        """Read a record, retrying until the store responds.
+    @staticmethod
+    async def retrying[T](request: Callable[[], Awaitable[T]]) -> T:
+        """Repeat a request until the store responds.
 
         The calling task is cancelled if this node loses its lease.
         """
         while True:
             try:
-                return await self._store.get(key)
+                return await request()
             except BrokenError, ClosedError:
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
+
+    async def read_record(self, key: str) -> Item | None:
+        """Read a record, retrying until the store responds."""
+        return await self.retrying(lambda: self._store.get(key))
 
     async def list_records(self, prefix: str) -> AsyncIterator[Item]:
         """Yield the records with a prefix, retrying like `read_record`."""
@@ -571,8 +584,4 @@ class Claimer:
 
     async def delete_messages(self, function: RecordKey) -> None:
         """Delete the messages that an ended function has left behind, retrying until the store responds."""
-        while True:
-            try:
-                return await delete_messages(self._store, function.key, queue=function.queue)
-            except BrokenError, ClosedError:
-                await asyncio.sleep(RETRY_DELAY_SECONDS)
+        await self.retrying(lambda: delete_messages(self._store, function.key, queue=function.queue))

@@ -298,14 +298,15 @@ class JobRunner(TaskRunner[Job]):
 
     async def _run_attempt(self, attempt: JobAttempt, task: Job) -> None:
         place, version = attempt.place, attempt.version
-        use = self._config_of_queue(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         attempt.instance = runs.instance
         attempt.started = runs.attempts[-1][2] if runs.attempts else 0.0
+        full = await self.claimer.retrying(partial(self.claimer.quota.exceeded_results_limit, place.account))
+        use = self._config_of_queue(place.queue)
         if use is None or use.paused or self._node_is_stopping:  # any of which happened after the claim
             await self._release_unstarted_job(place, version, task, runs)
             return
-        if (full := self.claimer.quota.exceeded_results_limit(place.account)) is not None:
+        if full is not None:
             await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
             return
         try:

@@ -12,7 +12,7 @@ from wetware.work.node.claimer import Claimer
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.replica_runner import ReplicaRunner
-from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
+from wetware.work.node.timer_runners import ScheduleRunner
 from wetware.work.placement import candidate_of
 
 if TYPE_CHECKING:
@@ -82,7 +82,6 @@ async def run_claimer(
             actor_hosts=actor_hosts,
         ),
         ScheduleRunner,
-        ExpiryRunner,
         partial(
             FunctionRunner, session=session_of, sessions=sessions, bindings=bindings, secrets=accounts.secrets
         ),

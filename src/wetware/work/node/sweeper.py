@@ -1,0 +1,286 @@
+"""Deletes expired results, without keeping anything in memory for each result.
+
+    sweep/work/ACCOUNT/NAME/KIND/     a hint: the key that a node's pass over these records has reached
+
+For each range of keys, a node knows only when the next record is due. It then makes a *pass*: it reads the
+range page by page, deletes what is due, and learns the next time. Invariants:
+
+1. A node relies only on its own complete pass, and on the watch. A hint merely lets the first pass start in
+   the middle, so that nodes that restart often still reach the end. A complete pass follows.
+2. Reading is paced, unless the node finds enough to delete. So an idle node stays idle, and expiry keeps up
+   with any rate of results. Accounts take turns.
+3. A deletion is conditional on the record that was read, so nodes can sweep at the same time.
+
+Tests: `tests/work/test_finished_work.py`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import logging
+import math
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from wetware.base.versions import CURRENT_VERSION
+from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Space
+from wetware.kv.server import RESERVED_PREFIX
+from wetware.work.answers import delete_messages
+from wetware.work.core.functions import (
+    CHILD_PREFIX,
+    FUNCTION_PREFIX,
+    HISTORY_PREFIX,
+    KEPT_KINDS,
+    ORIGIN_PREFIX,
+    REPLY_PREFIX,
+    RESULT_PREFIX,
+    RESULT_RETENTION_SECONDS,
+    FunctionOutcome,
+)
+from wetware.work.core.job_logs import LOGS_PREFIX
+from wetware.work.core.records import (
+    ATTEMPT_HISTORY_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    RecordKey,
+    Task,
+    needed_version,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from wetware.kv.core.transaction import Item
+    from wetware.kv.internal_records import InternalRecords
+
+__all__ = ["Sweeper"]
+
+HINT_PREFIX: Final = "sweep/"
+PAGE_ITEMS: Final = 200
+SECONDS_PER_RECORD: Final = 0.01
+"""The pause for each record that was read. A request counts as ten records, and so do 10 kB."""
+READS_PER_DELETION: Final = 100
+"""The reads that a deletion pays for. So a busy queue's results are late by about 1% of its `keep`."""
+PAGES_PER_HINT: Final = 30
+MAX_SLEEP_SECONDS: Final = 30.0
+"""The clock of due times can jump, unlike that of sleeps."""
+RETRY_DELAY_SECONDS: Final = 1.0
+LEFTOVER_DELAY_SECONDS: Final = 3600.0
+
+_EXPIRING_KINDS: Final = (EXPIRY_PREFIX, RESULT_PREFIX)
+_LEFTOVER_KINDS: Final = (HISTORY_PREFIX, ORIGIN_PREFIX, REPLY_PREFIX, CHILD_PREFIX)
+"""Earlier releases delete a function or its result without these records."""
+_KINDS_OF_A_RESULT: Final = (EXPIRY_PREFIX, DONE_PREFIX, ATTEMPT_HISTORY_PREFIX, LOGS_PREFIX)
+_RESULTS_PER_COMMIT: Final = MAX_TRANSACTION_KEYS // (len(_KINDS_OF_A_RESULT) + 1)
+_CONCURRENT_FUNCTIONS: Final = 16
+
+_log: Final = logging.getLogger("wetware.jobs")
+
+
+@dataclass(slots=True)
+class _Range:
+    """The records of one kind in one queue.
+
+    Attributes:
+        due: when the next pass starts.
+        after: the last key of the current pass; empty between passes.
+        pages: the number of pages that this pass has read.
+        turn: when it was last read, as a sequence number.
+    """
+
+    due: float = math.inf
+    after: str = ""
+    pages: int = 0
+    turn: int = 0
+
+
+def _expiry(kind: str, value: bytes) -> float:
+    """Return when a record expires. One that this node cannot read is left alone."""
+    try:
+        if kind == EXPIRY_PREFIX:
+            due = Task.read(value).due
+        else:
+            due = FunctionOutcome.read(value).at + RESULT_RETENTION_SECONDS
+    except LocalError:
+        return math.inf
+    return math.inf if math.isnan(due) else due
+
+
+def _storable(keys: Iterable[str]) -> list[str]:
+    """Omit the keys that are too long to exist. An account can forge a record whose siblings are."""
+    return [key for key in keys if len((RESERVED_PREFIX + key).encode()) <= MAX_KEY_BYTES]
+
+
+class Sweeper:
+    """Deletes the expired results of jobs and functions, and what removed functions have left behind.
+
+    Args:
+        store: the records of work.
+        now: returns the time, in seconds since the epoch.
+        may_delete: returns False while the node stops, or cannot trust its clock.
+    """
+
+    def __init__(
+        self, store: InternalRecords, now: Callable[[], float], may_delete: Callable[[], bool]
+    ) -> None:
+        self._store = store
+        self._now = now
+        self._may_delete = may_delete
+        self._ranges: dict[RecordKey, _Range] = {}
+        self._turns: dict[str, int] = {}  # by account
+        self._sequence = itertools.count(1)
+        self._changed = asyncio.Event()
+
+    def on_unread(self, place: RecordKey) -> None:
+        """Note that a queue has records of this kind, which the node has not read."""
+        if place.kind in (*_EXPIRING_KINDS, *_LEFTOVER_KINDS):
+            self._sweep_by(place, -math.inf)
+
+    def on_change(self, place: RecordKey, value: bytes | None) -> None:
+        """Note a changed record. `value` is None if it was deleted."""
+        if value is not None and place.kind in _EXPIRING_KINDS:
+            self._sweep_by(place, _expiry(place.kind, value))
+        elif value is None and place.kind in (FUNCTION_PREFIX, RESULT_PREFIX):
+            for kind in _LEFTOVER_KINDS:
+                self._sweep_by(place._replace(kind=kind), self._now() + LEFTOVER_DELAY_SECONDS)
+
+    def _sweep_by(self, place: RecordKey, due: float) -> _Range:
+        known = self._ranges.setdefault(RecordKey(place.queue, place.kind), _Range())
+        if due < known.due:
+            known.due = due
+            self._changed.set()
+        return known
+
+    async def run(self) -> None:
+        """Sweep until cancelled."""
+        has_hints = False
+        while True:
+            try:
+                if not has_hints:
+                    await self._read_hints()
+                    has_hints = True
+                pause = await self._step(await self._next_range())
+            except BrokenError, ClosedError:
+                pause = RETRY_DELAY_SECONDS
+            except WetwareError as error:
+                _log.warning("cannot delete expired results for now: %s", error)
+                pause = MAX_SLEEP_SECONDS
+            await asyncio.sleep(pause)
+
+    async def _read_hints(self) -> None:
+        async for hint in self._store.items(HINT_PREFIX):
+            place = RecordKey.parse(hint.key.removeprefix(HINT_PREFIX))
+            if place is not None and place.kind in (*_EXPIRING_KINDS, *_LEFTOVER_KINDS):
+                known = self._sweep_by(place, -math.inf)
+                known.after = f"{place.queue}{place.kind}{hint.value.decode(errors='replace')}"
+
+    async def _next_range(self) -> RecordKey:
+        """Wait until a range needs to be read, and return the one whose turn it is."""
+        while True:
+            self._changed.clear()
+            now, ranges = self._now(), self._ranges
+            ready = [place for place, each in ranges.items() if each.after or each.due <= now]
+            if ready and self._may_delete():
+                place = min(ready, key=lambda each: (self._turns.get(each.account, 0), ranges[each].turn))
+                self._turns[place.account] = ranges[place].turn = next(self._sequence)
+                return place
+            first = min((each.due for each in ranges.values()), default=math.inf)
+            with contextlib.suppress(TimeoutError):
+                wait = RETRY_DELAY_SECONDS if ready else min(first - now, MAX_SLEEP_SECONDS)
+                async with asyncio.timeout(wait if ranges else None):
+                    await self._changed.wait()
+
+    async def _step(self, place: RecordKey) -> float:
+        """Sweep the next page of a range, and return how long to pause."""
+        known, prefix, expires = self._ranges[place], str(place), place.kind in _EXPIRING_KINDS
+        if not known.after:  # from here on, `due` collects the time of the next pass
+            known.after, known.due, known.pages = prefix, math.inf, 0
+        items, more, _ = await self._store.page(prefix, known.after, PAGE_ITEMS, values=expires)
+        expired = self._expired(place, items) if expires else await self._leftovers(place, items)
+        if place.kind == EXPIRY_PREFIX:
+            delete, size = self._delete_jobs, _RESULTS_PER_COMMIT
+        else:
+            delete, size = self._delete_functions, _CONCURRENT_FUNCTIONS
+        deleted = 0
+        for batch in itertools.batched(expired.items(), size, strict=False):
+            deleted += await delete(dict(batch))
+        if more and known.pages % PAGES_PER_HINT == 0:
+            await self._write_hint(prefix, items[-1].key)
+        elif not more and known.after != prefix:
+            await self._write_hint(prefix, None)
+        known.after, known.pages = items[-1].key if more else "", known.pages + 1
+        if not known.after and known.due == math.inf:
+            del self._ranges[place]
+        read = 10 + len(items) + sum(len(item.value) for item in items) // 1000
+        return max(read - deleted * READS_PER_DELETION, 0) * SECONDS_PER_RECORD
+
+    async def _write_hint(self, prefix: str, after: str | None) -> None:
+        store, key = self._store.with_space(Space.NEW_DATA), HINT_PREFIX + prefix
+        with contextlib.suppress(WetwareError):  # in a full store, for example
+            await (store.delete(key) if after is None else store.put(key, after.removeprefix(prefix)))
+
+    def _expired(self, place: RecordKey, items: Sequence[Item]) -> dict[RecordKey, int]:
+        """Return the versions of the expired records, and note when the others are due."""
+        expired, now, prefix = {}, self._now(), str(place)
+        first = math.inf
+        for item in items:
+            if (due := _expiry(place.kind, item.value)) <= now:
+                expired[place._replace(key=item.key.removeprefix(prefix))] = item.version
+            else:
+                first = min(first, due)
+        self._sweep_by(place, first)
+        return expired
+
+    async def _leftovers(self, place: RecordKey, items: Sequence[Item]) -> dict[RecordKey, int]:
+        """Return the result keys of the functions that seem to have nothing but these records."""
+        names = {item.key.removeprefix(str(place)).partition("/")[0] for item in items}
+        for prefix in (place.sibling(RESULT_PREFIX), place.sibling(FUNCTION_PREFIX)):
+            last = ""
+            while following := [name for name in names if name > last]:
+                after = prefix + max(last, min(following)[:-1])
+                found, more, _ = await self._store.page(prefix, after, MAX_PAGE_ITEMS // 4, values=False)
+                names -= {item.key.removeprefix(prefix) for item in found}
+                if not more:
+                    break
+                last = found[-1].key.removeprefix(prefix)
+        return {RecordKey(place.queue, RESULT_PREFIX, name): 0 for name in names}
+
+    async def _delete_jobs(self, expired: Mapping[RecordKey, int]) -> int:
+        """Delete the results of jobs, given their expiry records. Return how many this node has deleted."""
+        results = await self._store.get_all(_storable(place.sibling(DONE_PREFIX) for place in expired))
+        too_new = {item.key for item in results if needed_version(item.value) > CURRENT_VERSION}
+        wanted = [place for place in expired if place.sibling(DONE_PREFIX) not in too_new]
+        while wanted:
+            outcome = await self._store.commit(
+                expect={str(place): expired[place] for place in wanted},
+                delete=_storable(place.sibling(kind) for place in wanted for kind in _KINDS_OF_A_RESULT),
+            )
+            if outcome:
+                break
+            versions = {item.key: item.version for item in outcome.found}
+            wanted = [place for place in wanted if versions.get(str(place)) == expired[place]]
+        return len(wanted)
+
+    async def _delete_functions(self, expired: Mapping[RecordKey, int]) -> int:
+        deletions = itertools.starmap(self._delete_function, expired.items())
+        outcomes = await asyncio.gather(*deletions, return_exceptions=True)
+        for outcome in outcomes:
+            if isinstance(outcome, BaseException):
+                raise outcome
+        return outcomes.count(True)
+
+    async def _delete_function(self, place: RecordKey, version: int) -> bool:
+        """Delete a function's result with this version, and all that was kept with it."""
+        # Without these checks, a new function with this name could be deleted.
+        expect = {str(place): version, place.sibling(FUNCTION_PREFIX): 0}
+        if len(_storable(expect)) < len(expect):
+            return False
+        found = {item.key: item.version for item in await self._store.get_all(expect)}
+        if dict.fromkeys(expect, 0) | found != expect:
+            return False
+        await delete_messages(self._store, place.key, queue=place.queue)  # first, or nothing would find them
+        delete = _storable([str(place), *map(place.sibling, KEPT_KINDS)])
+        return bool(await self._store.commit(expect=expect, delete=delete))
