@@ -125,6 +125,7 @@ async def test_session_with_many_capabilities_is_built_in_steps(tmp_path, taken)
 async def test_claimer_pauses_between_large_transactions_but_not_within_one():
     events = [Event("key", bytes(100_000), version) for version in (1, 1, 2, 3)]
     store = MagicMock(revision=AsyncMock(), changes=AsyncMock(side_effect=[(events, 3), EOFError]))
+    store.page = AsyncMock(return_value=([], False, 0))
     store.with_space.return_value = store
     claimer, seen = Claimer(store, "node", [], lease=MagicMock()), []
 

@@ -292,7 +292,7 @@ async def history(seed, monkeypatch, crash_points=CRASH_POINTS, crash_chance=0.0
         task.cancel()
     await asyncio.wait(others)
 
-    # Expired results are deleted when the next function runs.
+    # Results expire with all that was kept for them.
     clock.time = lambda: cluster.now() + RESULT_RETENTION_SECONDS + 1
     calls, done = Counter(cluster.calls), dict(cluster.done)
     charges, crash_points = list(cluster.charges.values()), ()

@@ -15,7 +15,6 @@ from wetware.kv.client import Store
 from wetware.process.reasons import Exited, Killed, Shutdown
 from wetware.sandbox.result import Result
 from wetware.work.core.job_logs import MAX_LOG_BYTES, JobOutput, encode_logs, read_logs
-from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import QueueConfig
 from wetware.work.core.retries import MAX_DELAY_SECONDS, retry_delay
 from wetware.work.core.stalls import CAPACITY_DEADLOCK, LIMIT_DEADLOCK
@@ -24,6 +23,7 @@ from wetware.work.node import job_runner
 from wetware.work.node.grants import _AwaitedQueue
 from wetware.work.node.job_slots import MAX_PARENTS_PER_SLOT
 from wetware.work.node.job_waits import MAX_POLLED_KEYS, JobWaits
+from wetware.work.node.quota import WorkQuota
 
 
 async def printing_queue(world, seconds, **settings):
@@ -155,7 +155,7 @@ async def test_node_that_sends_no_output_is_reported_and_does_not_prevent_cancel
 @simulated
 async def test_output_beyond_the_quota_is_counted_but_not_stored(world):
     jobs = await printing_queue(world, 1, max_attempts=2)
-    world.node().quota = WorkQuota(lambda _: 1)
+    world.node().quota = WorkQuota(world.records, lambda _: 1)
     await asyncio.sleep(10)
     assert (await jobs.output("a", attempt=1))[2:] == (b"", b"", 4, 0)
 
@@ -270,7 +270,7 @@ async def test_deadlock_by_the_capacity_of_the_node_is_reported(world):
 
 @simulated
 async def test_job_is_cancelled_even_if_its_output_does_not_fit(world):
-    def admit(puts, _deletes=()):
+    async def admit(puts, _deletes=()):
         if sum(map(len, puts.values())) > 600:
             raise LimitError("over the quota")
 

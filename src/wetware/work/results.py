@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 __all__ = [
     "MAX_INLINE_BYTES",
     "MAX_OUTPUT_BYTES",
+    "SUCCESS_PREFIX",
     "PackedResult",
     "encode_result_blob",
     "pack",
@@ -61,6 +62,8 @@ def _encode_reason(reason: ExitReason) -> bytes:
 
 _SUCCESS_REASON: Final = Exited(0)
 _ENCODED_SUCCESS: Final = _encode_reason(_SUCCESS_REASON)
+SUCCESS_PREFIX: Final = plain_data.encode({"form": RECORD_FORMAT, "reason": _ENCODED_SUCCESS})[:-1] + b","
+"""How most successful results begin, so that they can be counted without decoding them."""
 
 
 def _clearly_fits_in_record(value: Any, *others: object) -> bool:

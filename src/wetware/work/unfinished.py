@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
     from wetware.kv.internal_records import InternalRecords
 
-__all__ = ["changes_of_work", "records_of_kinds", "unfinished_work"]
+__all__ = ["changes_of_work", "just_before", "records_of_kinds", "unfinished_work"]
 
 OF_ONE_FUNCTION: Final = (
     *(ANSWER_PREFIX, ANSWERER_PREFIX, EARLY_ANSWER_PREFIX),
@@ -78,7 +78,8 @@ async def records_of_kinds(
             continue
         if place.kind in kinds:
             yield place, item
-        elif skipped != (skipped := (place.queue, place.kind)):
+        elif skipped != (place.queue, place.kind):
+            skipped = place.queue, place.kind
             yield place, None
 
 
@@ -96,14 +97,14 @@ async def _records_of_functions(
         if is_wanted(key):
             return key
         start = next(iter(starts[(at := bisect_left(starts, key)) : at + 1]), None)
-        return None if start is None else max(key, _just_before(start))
+        return None if start is None else max(key, just_before(start))
 
     async for item in _seeking(store, starts[0] if len(starts) == 1 else prefix, seek):
         if is_wanted(item.key):
             yield item
 
 
-def _just_before(key: str) -> str:
+def just_before(key: str) -> str:
     """Return a key that sorts before `key`, with hardly any key between the two."""
     code = ord(key[-1]) - 1
     return f"{key[:-1]}{chr(code)}{_LAST_CHARACTER}" if code > 0 and chr(code).isprintable() else key[:-1]
@@ -139,7 +140,7 @@ async def unfinished_work(
 async def changes_of_work(
     store: InternalRecords, kinds: Collection[str], since: int
 ) -> tuple[Sequence[Event], int]:
-    """Like `Store.changes`, for leases and work. The retry of a function also has the records that it kept."""
+    """Like `Store.changes`, for leases and work. A retried function comes with its kept records."""
     events, since = await store.changes((LEASE_HOLDER_PREFIX, WORK_PREFIX), since)
     continued = {
         (place.sibling(FUNCTION_PREFIX), version): place

@@ -142,7 +142,8 @@ async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
             stuck.append(f"{title} ({each['detail']})")
         else:
             others.append(title)
-    found = "; ".join([*(stuck or ["nothing is stuck"]), *others])
+    counting = ["the node is still counting failed jobs and functions"] if overview.get("counting") else []
+    found = "; ".join([*(stuck or ["nothing is stuck"]), *others, *counting])
     return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 

@@ -25,14 +25,21 @@ const SORT_FIELDS = {
   sandboxes: { Sandbox: "id", "Key or name": "name", Template: "template", Expires: "expires" },
 };
 
+/** Say which results a page lacks. */
+const coverage = ({ counting, latest }) => [
+  latest > 0 && muted(`This list, its sorting and its search cover all unfinished work and the cluster's latest ${number(latest)} results.`),
+  counting && muted("The node is still counting the stored results."),
+];
+
 /** Fetch the page of a list that the address selects, and show it with its filters. */
 export async function list(route, query, columns, empty, fetchPage = (query) => get("/list", query)) {
   const { state, search, sort } = route.query;
-  const { rows, total, counts, paused } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
+  const { rows, total, counts, paused, counting, latest } = await fetchPage({ state, search, sort, ...query, offset: offsetOf(route) });
   const content = [
     filters(route, counts),
     table(rows, rowKey, columns, state || search || total ? "Nothing matches." : empty, { route, fields: SORT_FIELDS[query.kind] }),
     pager(route, total),
+    coverage({ counting, latest }),
   ];
   return { content, counts, paused };
 }
@@ -300,7 +307,7 @@ export async function schedule(route) {
   return [
     heading([link("Schedules", ["schedules"])], name, pausedBadge(view.paused), runNow({ account, queue, name }), pauseOrResume("schedule", { account, queue, name }, view.paused)),
     facts({ Account: await accountName({ account }), Queue: link(queue, ["queue", account, queue]), Runs: timesOf(view), "Next run": !view.paused && time(view.next) }),
-    section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total)),
+    section("Last runs", table(runs.rows, rowKey, jobColumns(queue), "No run is stored."), pager(route, runs.total), coverage(runs)),
     textSection("Item", view.item),
   ];
 }

@@ -6,16 +6,20 @@ import asyncio
 import contextlib
 import logging
 import time
+from itertools import batched
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.internal_records import InternalRecords
-from wetware.work.core.records import LEASE_HOLDER_PREFIX, WORK_PREFIX
-from wetware.work.monitor.index import Counters, WorkIndex
+from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX
+from wetware.work.monitor.index import LOADED_KINDS, Counters, WorkIndex
+from wetware.work.monitor.recount import Recount
 from wetware.work.pacing import Pacer
+from wetware.work.unfinished import changes_of_work, unfinished_work
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
+    from wetware.work.monitor.index import WorkGroup
 
 __all__ = ["IndexFollower"]
 
@@ -23,6 +27,10 @@ RETRY_INTERVAL_SECONDS: Final = 0.5
 LOAD_TIMEOUT_SECONDS: Final = 8.0
 """How long a request waits for the first load. It is below the default scrape timeout of Prometheus."""
 RECORDS_PER_LOOP_ITERATION: Final = 200
+RECOUNT_INTERVAL_SECONDS: Final = 5.0
+RECOUNT_REST_FACTOR: Final = 50
+"""After a count, the next one waits at least this many times as long as it took."""
+_CONCURRENT_MEASUREMENTS: Final = 8
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -57,6 +65,22 @@ class IndexFollower:
             raise BrokenError(self._error)
         return self._index
 
+    async def measure_unexpiring_results(self, account: str | None) -> None:
+        """Update `WorkGroup.unexpiring_results` in the queues of an account, or of all accounts."""
+
+        async def measure(group: WorkGroup) -> None:
+            records = InternalRecords(self._store.service)
+            results, _ = await records.measure(group.prefix + DONE_PREFIX)
+            expiring, _ = await records.measure(group.prefix + EXPIRY_PREFIX) if results else (0, 0)
+            # Results may have expired between the two requests.
+            if 0 < expiring < results:
+                results = min(results, (await records.measure(group.prefix + DONE_PREFIX))[0])
+            group.unexpiring_results = results - expiring
+
+        queues = [group for group in (await self.index()).groups(account) if group.is_queue]
+        for batch in batched(queues, _CONCURRENT_MEASUREMENTS, strict=False):
+            await asyncio.gather(*map(measure, batch))
+
     async def close(self) -> None:
         """Stop watching the key-value store."""
         if self._task is not None:
@@ -76,17 +100,52 @@ class IndexFollower:
             await asyncio.sleep(RETRY_INTERVAL_SECONDS)
 
     async def _follow(self, records: InternalRecords) -> None:
-        since, index, count, pacer = await records.revision(), WorkIndex(), 0, Pacer()
-        for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
-            async for item in records.items(prefix):
-                await pacer.before(item.value, item.version)
-                if item.version <= since:  # the watch delivers later changes, in order
-                    index.apply(item.key, item.value, item.version, time.time())
-                if (count := count + 1) % RECORDS_PER_LOOP_ITERATION == 0:
-                    await asyncio.sleep(0)  # a large load must not delay heartbeats
+        index, watching = await _load(records), asyncio.Lock()
         index.finish_loading(self._counters)
-        self._index, self._loaded = index, True
-        self._attempted.set()
-        async for key, value, version in records.watch(since=since):
-            await pacer.before(value, version)
-            index.apply(key, value, version, time.time())
+
+        def publish() -> None:
+            self._index, self._loaded = index, True
+            self._attempted.set()
+
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                tasks.create_task(_watch(records, index, watching))
+                while True:
+                    await (count := Recount(records, index, watching, publish)).run()
+                    publish()
+                    await asyncio.sleep(max(RECOUNT_INTERVAL_SECONDS, RECOUNT_REST_FACTOR * count.seconds))
+        except BaseExceptionGroup as group:
+            raise group.exceptions[0] from None
+
+
+async def _load(records: InternalRecords) -> WorkIndex:
+    """Return an index of the unfinished work."""
+    index, count, pacer = WorkIndex(), 0, Pacer()
+    index.revision = await records.revision()
+    async for item in unfinished_work(records, LOADED_KINDS, index.on_unread):
+        await pacer.before(item.value, item.version)
+        if item.version <= index.revision:  # the watch delivers later changes, in order
+            index.apply(item.key, item.value, item.version, time.time())
+        if (count := count + 1) % RECORDS_PER_LOOP_ITERATION == 0:
+            await asyncio.sleep(0)  # a large load must not delay heartbeats
+    attempts = [
+        f"{group.prefix}{ATTEMPT_HISTORY_PREFIX}{key}"
+        for group in index.groups(None)
+        for key, entry in group.jobs.entries.items()
+        if entry.attempts
+    ]
+    for batch in batched(attempts, RECORDS_PER_LOOP_ITERATION, strict=False):
+        for item in await records.get_all(batch):
+            index.apply(item.key, item.value, item.version, time.time())
+    return index
+
+
+async def _watch(records: InternalRecords, index: WorkIndex, watching: asyncio.Lock) -> None:
+    pacer = Pacer()
+    while True:
+        events, revision = await changes_of_work(records, LOADED_KINDS, index.revision)
+        async with watching:
+            for key, value, version in events:
+                await pacer.before(value, version)
+                index.apply(key, value, version, time.time())
+            index.revision = revision

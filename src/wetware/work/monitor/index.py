@@ -1,6 +1,9 @@
 """An in-memory index of the work records, updated one change at a time. No I/O.
 
 Counts and pages of jobs cost the same however many jobs there are. Items, values and output are not indexed.
+The index lists all unfinished work, and the latest `MAX_LISTED_RESULTS` results. It only counts the others,
+with the help of `recount.py`.
+
 Tests: `tests/work/test_work_index.py`.
 """
 
@@ -29,11 +32,11 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import (
     ATTEMPT_HISTORY_PREFIX,
     DONE_PREFIX,
-    EXPIRY_PREFIX,
     JOB_PREFIX,
     LEASE_HOLDER_PREFIX,
     PROGRAM_KEY,
     QUEUE_CONFIG_KEY,
+    WORK_PREFIX,
     AttemptHistory,
     Job,
     QueueConfig,
@@ -57,25 +60,49 @@ from wetware.work.core.retries import request_line
 from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.core.waiting import WAITING_REASON_PREFIX, WaitingReason
 from wetware.work.job_records import read_result
+from wetware.work.results import SUCCESS_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from wetware.kv.core.transaction import Item
     from wetware.work.core.functions import AwaitedAnswer
+    from wetware.work.job_types import JobResult
 
 __all__ = ["FUNCTION_STATES", "JOB_STATES", "Counters", "Entry", "Table", "WorkGroup", "WorkIndex"]
-__all__ += ["MAX_DETAIL_LENGTH", "schedule_of"]
+__all__ += ["LOADED_KINDS", "MAX_DETAIL_LENGTH", "MAX_LISTED_RESULTS", "result_state", "schedule_of"]
 
 OUTCOMES: Final = ("done", "failed", "cancelled")
 JOB_STATES: Final = ("waiting", "running", *OUTCOMES)
 FUNCTION_STATES: Final = ("waiting", "running", "suspended", *OUTCOMES)
 DURATION_BUCKETS: Final = (0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 MAX_DETAIL_LENGTH: Final = 300
+MAX_LISTED_RESULTS: Final = 10_000
 MAX_COUNTED_MISSED_RUNS: Final = 100
 """The maximum number of missed runs counted for one gap: those of a cron line take time to compute."""
 _SCHEDULED_JOB_KEY_PATTERN: Final = re.compile(r"(.*) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.DOTALL)
 _READ_ERRORS: Final = (WetwareError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 """Accounts can write anything into their records, and no record may stop the index."""
+_NON_TASK_KINDS: Final = (
+    *(QUEUE_CONFIG_KEY, PROGRAM_KEY, ANSWER_PREFIX, SCHEDULE_PREFIX, WAITING_REASON_PREFIX),
+    *(SERVICE_KEY, VERSION_PREFIX, REPLICA_PREFIX, RUN_PREFIX, HEALTH_PREFIX),
+)
+_RESULT_KINDS: Final = (DONE_PREFIX, RESULT_PREFIX)
+LOADED_KINDS: Final = (JOB_PREFIX, FUNCTION_PREFIX, *_NON_TASK_KINDS)
+"""The kinds of records that a new index needs before it counts results."""
+
+
+def _state_of(result: JobResult) -> str:
+    return "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed"
+
+
+def result_state(kind: str, value: bytes) -> str:
+    """Return which of `OUTCOMES` a stored result has."""
+    try:
+        content = FunctionOutcome.read(value).result if kind == RESULT_PREFIX else value
+        return "done" if content.startswith(SUCCESS_PREFIX) else _state_of(read_result("", 0, content))
+    except _READ_ERRORS:
+        return "failed"
 
 
 def schedule_of(key: str) -> str:
@@ -110,10 +137,25 @@ class Entry(NamedTuple):
 
 
 class Table:
-    """The jobs of a queue, or the functions of an account, ordered by their last change."""
+    """The jobs of a queue, or the functions of an account, ordered by their last change.
 
-    def __init__(self) -> None:
+    Attributes:
+        result_kind: the key prefix of its results.
+        entries: the listed jobs or functions.
+        results: the number of stored results in each state, listed or not.
+        needs_count: whether those numbers are unknown or may be wrong.
+        is_counting: whether they still lack the results from before the watch.
+        counted_until: the revision at which the last count ended; infinite during a count.
+        retried: the key and version of the last task that has replaced a listed result.
+    """
+
+    def __init__(self, result_kind: str) -> None:
+        self.result_kind = result_kind
         self.entries: dict[str, Entry] = {}
+        self.results = Counter[str]()
+        self.needs_count = self.is_counting = False
+        self.counted_until = 0.0
+        self.retried = "", 0
         self._order: dict[str, Any] = {}  # (-version, key) by state; "" has all states
         self._waiting = SortedList()  # (time, key)
 
@@ -134,7 +176,29 @@ class Table:
             if entry.state == "waiting":
                 self._waiting.add((entry.time, key))
 
+    @property
+    def has_work(self) -> bool:
+        """Whether it may have any task or result."""
+        return (
+            bool(self.entries or self.results.total() or self.needs_count) or self.counted_until == math.inf
+        )
+
     def count(self, state: str) -> int:
+        """Return the number of tasks or results in a state, listed or not."""
+        return max(self.results[state], self.count_listed(state))
+
+    def unlisted_states(self) -> list[str]:
+        """Return the states of the results that are only counted."""
+        return [state for state in OUTCOMES if self.results[state] > self.count_listed(state)]
+
+    def uncount(self, state: str | None, version: int) -> None:
+        """Subtract a result that was deleted at this version. Its state is None if it was not listed."""
+        states = self.unlisted_states() if state is None else [state]
+        if states and self.results[states[0]] > 0:
+            self.results[states[0]] -= 1
+        self.needs_count |= len(states) > 1 or version <= self.counted_until
+
+    def count_listed(self, state: str) -> int:
         """Return the number of entries in a state, or of all entries if `state` is empty."""
         return len(self._order.get(state, ()))
 
@@ -153,15 +217,16 @@ class WorkGroup:
     def __init__(self, account: str, name: str) -> None:
         self.account = account
         self.name = name
+        self.prefix = f"{WORK_PREFIX}{account}/{name}/"
         self.records = set[tuple[str, str]]()
-        self.jobs = Table()
-        self.functions = Table()
-        self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
-        self.expiring = set[str]()  # the keys of the results that have an expiry
+        self.jobs = Table(DONE_PREFIX)
+        self.functions = Table(RESULT_PREFIX)
+        self.attempts: dict[str, bytes] = {}  # of the listed jobs; decoded only for those that are shown
+        self.unexpiring_results = 0  # those without `keep`, when they were last measured
         self.last_activity = 0.0
         self.paused = False
         self.schedules: dict[str, Timetable] = {}
-        self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
+        self.last_runs: dict[str, tuple[str, str]] = {}  # the key and state of each schedule's latest job
         self.reasons: dict[str, WaitingReason] = {}
         self.waits: dict[str, list[AwaitedAnswer]] = {}  # the requests of each function to people
         self.warnings: dict[str, list[str]] = {}  # why a function's requests may never be answered
@@ -188,12 +253,16 @@ class WorkGroup:
     @property
     def is_queue(self) -> bool:
         """True if this is a job queue."""
-        return bool(self.jobs.entries or self.schedules) or self.has_program
+        return self.jobs.has_work or bool(self.schedules) or self.has_program
 
-    @property
-    def unexpiring_results(self) -> int:
-        """The number of results that were stored without `keep`."""
-        return sum(map(self.jobs.count, OUTCOMES)) - len(self.expiring)
+    def table_of(self, kind: str) -> Table:
+        """Return the table for a kind of task or result."""
+        return self.jobs if kind in (JOB_PREFIX, DONE_PREFIX) else self.functions
+
+    def note_run(self, key: str, state: str) -> None:
+        """Note the state of a job, if it is the latest of a schedule."""
+        if (schedule := schedule_of(key)) in self.schedules and key >= self.last_runs.get(schedule, ("",))[0]:
+            self.last_runs[schedule] = key, state
 
     def last_attempt(self, key: str) -> tuple[str, float, str]:
         """Return the node, time and error of a job's last attempt, if known.
@@ -238,12 +307,15 @@ class WorkIndex:
         accounts: the groups of each account, by name.
         holders: the peer id of each node that holds a lease, by the lease's number.
         counters: counts events; None while existing records are loaded, since those are not new events.
+        revision: the revision up to which changes have been applied.
     """
 
     def __init__(self) -> None:
         self.accounts: dict[str, dict[str, WorkGroup]] = {}
         self.holders: dict[int, str] = {}
         self.counters: Counters | None = None
+        self.revision = 0
+        self._listed = SortedList()  # the version and the `RecordKey` of each listed result
 
     def groups(self, account: str | None) -> list[WorkGroup]:
         """Return the `WorkGroup` objects of one account, or of all accounts if `account` is None."""
@@ -268,80 +340,115 @@ class WorkIndex:
             return
         if (place := RecordKey.parse(key)) is None:
             return
-        groups = self.accounts.setdefault(place.account, {})
-        if (group := groups.get(place.name)) is None:
-            group = groups[place.name] = WorkGroup(place.account, place.name)
-        if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
+        group = self._group_of(place)
+        if place.kind in (JOB_PREFIX, FUNCTION_PREFIX, *_RESULT_KINDS):
             self._apply_task_record(group, place, value, version, now)
-        elif place.kind == EXPIRY_PREFIX:
-            (group.expiring.discard if value is None else group.expiring.add)(place.key)
         elif place.kind == ATTEMPT_HISTORY_PREFIX:
-            _set_or_remove(group.attempts, place.key, value)
-        elif place.kind in (
-            QUEUE_CONFIG_KEY,
-            PROGRAM_KEY,
-            ANSWER_PREFIX,
-            SERVICE_KEY,
-            VERSION_PREFIX,
-            REPLICA_PREFIX,
-            RUN_PREFIX,
-            HEALTH_PREFIX,
-            SCHEDULE_PREFIX,
-            WAITING_REASON_PREFIX,
-        ):
+            _set_or_remove(group.attempts, place.key, value if place.key in group.jobs.entries else None)
+        elif place.kind in _NON_TASK_KINDS:
             (group.records.discard if value is None else group.records.add)((place.kind, place.key))
             with contextlib.suppress(*_READ_ERRORS):
                 self._apply_non_task_record(group, place, value, now)
-        if not (group.records or group.jobs.entries or group.functions.entries or group.attempts):
-            del groups[place.name]
-            if not groups:
-                del self.accounts[place.account]
+        self._drop_if_empty(group)
 
+    def _group_of(self, place: RecordKey) -> WorkGroup:
+        groups = self.accounts.setdefault(place.account, {})
+        if (group := groups.get(place.name)) is None:
+            group = groups[place.name] = WorkGroup(place.account, place.name)
+        return group
+
+    def _drop_if_empty(self, group: WorkGroup) -> None:
+        if not (group.records or group.jobs.has_work or group.functions.has_work):
+            del self.accounts[group.account][group.name]
+            if not self.accounts[group.account]:
+                del self.accounts[group.account]
+
+    def _put(self, group: WorkGroup, place: RecordKey, entry: Entry | None) -> None:
+        """Change a table's entry, and stop listing the oldest result if there are too many."""
+        table = group.table_of(place.kind)
+        result = RecordKey(group.prefix, table.result_kind, place.key)
+        if (old := table.entries.get(place.key)) is not None and old.state in OUTCOMES:
+            self._listed.remove((old.version, result))
+        table.put(place.key, entry)
+        if entry is None and table is group.jobs:
+            group.attempts.pop(place.key, None)
+        elif entry is not None and entry.state in OUTCOMES:
+            self._listed.add((entry.version, result))
+            if len(self._listed) > MAX_LISTED_RESULTS:
+                _, oldest = self._listed[0]
+                self._put(self._group_of(oldest), oldest, None)
+
+    # --- results that the watch has not delivered
+    def on_unread(self, place: RecordKey) -> None:
+        """Note that a queue has records of this kind, which were not loaded."""
+        if place.kind in _RESULT_KINDS:
+            table = self._group_of(place).table_of(place.kind)
+            table.needs_count = table.is_counting = True
+
+    def tables_to_count(self) -> list[tuple[WorkGroup, Table]]:
+        """Return the tables whose counts may be wrong, or that have results for which the list has room."""
+        has_room = len(self._listed) < MAX_LISTED_RESULTS
+        tables = [(group, table) for group in self.groups(None) for table in (group.jobs, group.functions)]
+        for _, table in tables:
+            table.needs_count |= has_room and bool(table.results) and bool(table.unlisted_states())
+        return [(group, table) for group, table in tables if table.needs_count]
+
+    def finish_count(self, group: WorkGroup, table: Table, correction: Counter[str], revision: int) -> None:
+        """Correct the numbers of a table's results, after a count that has ended at this revision."""
+        table.results += correction
+        table.counted_until, table.is_counting = revision, False
+        self._drop_if_empty(group)
+
+    def would_list(self, version: int) -> bool:
+        """Return whether a result with this version is one of the latest."""
+        return len(self._listed) < MAX_LISTED_RESULTS or version > self._listed[0][0]
+
+    def has(self, place: RecordKey) -> bool:
+        """Return whether a job or function is listed."""
+        group = self.accounts.get(place.account, {}).get(place.name)
+        return group is not None and place.key in group.table_of(place.kind).entries
+
+    def list_result(self, place: RecordKey, result: Item, attempts: Item | None) -> None:
+        """List a result that has been counted, unless its job has a newer entry."""
+        if not self.has(place):
+            group = self._group_of(place)
+            if attempts is not None and place.kind == DONE_PREFIX:
+                group.attempts[place.key] = attempts.value
+            self._put(group, place, _result_entry(place.kind, result.value, result.version, None))
+
+    # --- changes
     def _apply_task_record(
         self, group: WorkGroup, place: RecordKey, value: bytes | None, version: int, now: float
     ) -> None:
-        table = group.jobs if place.kind in (JOB_PREFIX, DONE_PREFIX) else group.functions
-        is_result, old = place.kind in (DONE_PREFIX, RESULT_PREFIX), table.entries.get(place.key)
+        table = group.table_of(place.kind)
+        is_result, old = place.kind in _RESULT_KINDS, table.entries.get(place.key)
+        was_result = old is not None and old.state in OUTCOMES
         if place.kind == FUNCTION_PREFIX:
             group.waits.pop(place.key, None)
             group.warnings.pop(place.key, None)
+        if old is not None and was_result and (is_result or value is not None):
+            table.uncount(old.state, version)
+            table.retried = place.key, 0 if is_result else version
+        elif is_result and value is None and table.retried != (place.key, version):
+            table.uncount(None, version)
         if value is None:
             # One transaction writes the result and deletes the task, or the reverse for a retry. The deletion
             # must not remove the entry that the write has just made.
-            if old is not None and (old.state in OUTCOMES) == is_result:
-                table.put(place.key, None)
+            if old is None or was_result == is_result:
+                self._put(group, place, None)
+                if group.last_runs.get(schedule := schedule_of(place.key), ("",))[0] == place.key:
+                    del group.last_runs[schedule]
             return
-        try:
-            if is_result:
-                entry = self._result_entry(place, value, version)
-            elif place.kind == JOB_PREFIX:
-                entry = _job_entry(Job.read(value), old, version, now)
-            else:
-                entry = _function_entry(group, place, Function.read(value), version, now)
-        except _READ_ERRORS as error:
-            detail = f"cannot read the record: {error}"[:MAX_DETAIL_LENGTH]
-            entry = Entry("failed" if is_result else "waiting", version, time=now, detail=detail)
-        table.put(place.key, entry)
+        if is_result:
+            entry = _result_entry(place.kind, value, version, self.counters)
+            table.results[entry.state] += 1
+        else:
+            entry = _task_entry(group, place, value, version, now)
+        self._put(group, place, entry)
         if entry.state != "waiting":
             group.last_activity = now
-        if group.schedules and (schedule := schedule_of(place.key)) in group.schedules:
-            group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), place.key)
-
-    def _result_entry(self, place: RecordKey, value: bytes, version: int) -> Entry:
-        ended = FunctionOutcome.read(value) if place.kind == RESULT_PREFIX else FunctionOutcome(value)
-        result = read_result("", version, ended.result)
-        state = "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed"
-        if self.counters is not None:
-            (self.counters.functions if place.kind == RESULT_PREFIX else self.counters.jobs)[state] += 1
-            if place.kind == DONE_PREFIX and 0 < result.seconds < math.inf:
-                self.counters.job_seconds.observe(result.seconds)
-        detail = ""
-        if state == "failed":
-            # After a limit or a trap, the last output is not the cause.
-            said = request_line(result.reason, result.stderr) or result.stderr
-            cause = failure_cause(said, max_length=MAX_DETAIL_LENGTH) if result.exit_code else ""
-            detail = cause or str(result.reason)[:MAX_DETAIL_LENGTH]
-        return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
+        if group.schedules:
+            group.note_run(place.key, entry.state)
 
     def _apply_non_task_record(
         self, group: WorkGroup, place: RecordKey, value: bytes | None, now: float
@@ -394,11 +501,6 @@ class WorkIndex:
     def finish_loading(self, counters: Counters) -> None:
         """Start counting outcomes, restarts and missed runs. Call this once all records are loaded."""
         self.counters = counters
-        for group in self.groups(None):
-            # Results sort before schedules, so they were loaded while their schedule was unknown.
-            for key in group.jobs.entries if group.schedules else ():
-                if (schedule := schedule_of(key)) in group.schedules:
-                    group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), key)
 
 
 def _set_or_remove(mapping: dict[Any, Any], key: object, value: object) -> None:
@@ -411,6 +513,35 @@ def _set_or_remove(mapping: dict[Any, Any], key: object, value: object) -> None:
 def _finite_or_zero(number: float) -> float:
     """Return the number, or 0 if it is not finite: NaN would corrupt a sorted list."""
     return float(number) if math.isfinite(number) else 0.0
+
+
+def _result_entry(kind: str, value: bytes, version: int, counters: Counters | None) -> Entry:
+    try:
+        ended = FunctionOutcome.read(value) if kind == RESULT_PREFIX else FunctionOutcome(value)
+        result = read_result("", version, ended.result)
+        state, detail = _state_of(result), ""
+        if counters is not None:
+            (counters.functions if kind == RESULT_PREFIX else counters.jobs)[state] += 1
+            if kind == DONE_PREFIX and 0 < result.seconds < math.inf:
+                counters.job_seconds.observe(result.seconds)
+        if state == "failed":
+            # After a limit or a trap, the last output is not the cause.
+            said = request_line(result.reason, result.stderr) or result.stderr
+            cause = failure_cause(said, max_length=MAX_DETAIL_LENGTH) if result.exit_code else ""
+            detail = cause or str(result.reason)[:MAX_DETAIL_LENGTH]
+        return Entry(state, version, int(result.begun), _finite_or_zero(ended.at), detail)
+    except _READ_ERRORS as error:
+        return Entry("failed", version, detail=f"cannot read the record: {error}"[:MAX_DETAIL_LENGTH])
+
+
+def _task_entry(group: WorkGroup, place: RecordKey, value: bytes, version: int, now: float) -> Entry:
+    try:
+        if place.kind == JOB_PREFIX:
+            return _job_entry(Job.read(value), group.jobs.entries.get(place.key), version, now)
+        return _function_entry(group, place, Function.read(value), version, now)
+    except _READ_ERRORS as error:
+        detail = f"cannot read the record: {error}"[:MAX_DETAIL_LENGTH]
+        return Entry("waiting", version, time=now, detail=detail)
 
 
 def _job_entry(job: Job, old: Entry | None, version: int, now: float) -> Entry:

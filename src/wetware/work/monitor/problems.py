@@ -10,7 +10,7 @@ from wetware.work.core.records import JOB_PREFIX, PAUSED_REASON
 from wetware.work.core.replicas import REPLICA_PREFIX, replica_of
 from wetware.work.core.stalls import DEADLOCKS
 from wetware.work.core.timetable import SCHEDULE_PREFIX
-from wetware.work.monitor.index import MAX_DETAIL_LENGTH
+from wetware.work.monitor.index import MAX_DETAIL_LENGTH, MAX_LISTED_RESULTS
 from wetware.work.placement import describe_needed_node
 
 if TYPE_CHECKING:
@@ -32,6 +32,7 @@ STABLE_AFTER_SECONDS: Final = 120.0
 SERVICE_STARTUP_GRACE_SECONDS: Final = 60.0
 STALLED_AFTER_SECONDS: Final = 900.0
 OVERDUE_AFTER_SECONDS: Final = 60.0
+_UNLISTED: Final = f"not among the latest {MAX_LISTED_RESULTS:,} results: see `ww {{}} ls`"
 
 
 class Problem(NamedTuple):
@@ -61,9 +62,9 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
     for group in index.groups(account):
         if group.service is not None:
             problems += service_problems(index, group, now)
-        if group.jobs.entries:
+        if group.jobs.has_work:
             problems += _queue_problems(group, now)
-        if group.functions.entries:
+        if group.functions.has_work:
             problems += _function_problems(group)
         for key, schedule in group.schedules.items():
             if not schedule.paused and schedule.due < now - OVERDUE_AFTER_SECONDS:
@@ -129,9 +130,11 @@ def service_problems(index: WorkIndex, group: WorkGroup, now: float) -> Iterator
 def _queue_problems(group: WorkGroup, now: float) -> Iterator[Problem]:
     jobs, prefix = group.jobs, ("job", group.account, group.name)
     if failed := jobs.count("failed"):
-        (key,) = jobs.keys("failed", 0, 1)
         title = f"{_plural(failed, 'job')} failed in {group.name}"
-        yield Problem("failed_jobs", title, f"{key}: {jobs.entries[key].detail}", (*prefix, key))
+        if key := next(iter(jobs.keys("failed", 0, 1)), None):
+            yield Problem("failed_jobs", title, f"{key}: {jobs.entries[key].detail}", (*prefix, key))
+        else:
+            yield Problem("failed_jobs", title, _UNLISTED.format("job"), ("queue", group.account, group.name))
     if group.paused:  # its jobs wait on purpose
         return
     # If jobs are running, a refusal by one node only means that the others do the work.
@@ -150,9 +153,13 @@ def _queue_problems(group: WorkGroup, now: float) -> Iterator[Problem]:
 def _function_problems(group: WorkGroup) -> Iterator[Problem]:
     functions, prefix = group.functions, ("function", group.account)
     if failed := functions.count("failed"):
-        (name,) = functions.keys("failed", 0, 1)
-        entry, title = functions.entries[name], f"{_plural(failed, 'function')} failed"
-        yield Problem("failed_functions", title, f"{name}: {entry.detail}", (*prefix, name), entry.time)
+        title = f"{_plural(failed, 'function')} failed"
+        if name := next(iter(functions.keys("failed", 0, 1)), None):
+            entry = functions.entries[name]
+            yield Problem("failed_functions", title, f"{name}: {entry.detail}", (*prefix, name), entry.time)
+        else:
+            target = "functions", group.account
+            yield Problem("failed_functions", title, _UNLISTED.format("function"), target)
     blocked = {}
     for reason in group.reasons.values():
         if reason.task.startswith(FUNCTION_PREFIX):

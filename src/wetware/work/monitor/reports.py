@@ -10,7 +10,7 @@ from wetware.base.metrics import Metric
 from wetware.errors import LocalError
 from wetware.work.core.functions import FUNCTION_PREFIX
 from wetware.work.core.records import JOB_PREFIX
-from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, schedule_of
+from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, MAX_LISTED_RESULTS, schedule_of
 from wetware.work.monitor.ordering import first_in_order
 from wetware.work.monitor.problems import PROBLEM_KINDS, find_problems, service_problems, waiting_reason
 
@@ -55,7 +55,7 @@ class Query(NamedTuple):
 
 
 def _count_tasks_by_state(tables: Iterable[Table], states: Sequence[str]) -> dict[str, int]:
-    filled = [table for table in tables if table.entries]
+    filled = [table for table in tables if table.has_work]
     return {state: sum(table.count(state) for table in filled) for state in states}
 
 
@@ -108,7 +108,7 @@ def work_metrics(index: WorkIndex, now: float) -> list[Metric]:
 
 def _problem_row(index: WorkIndex, problem: Problem) -> Row:
     row: Row = problem._asdict()
-    if problem.kind == "failed_jobs":  # decoded here, so that it is done only for the problems that are shown
+    if problem.kind == "failed_jobs" and problem.target[0] == "job":  # decoded only if the problem is shown
         _, account, queue, key = problem.target
         row["since"] = index.accounts[account][queue].last_attempt(key)[1]
     texts = {name: row[name][:MAX_TEXT_LENGTH] for name in ("title", "detail")}
@@ -129,7 +129,15 @@ def overview(index: WorkIndex, account: str | None, now: float) -> Row:
         counts[problem.kind] += 1
         if counts[problem.kind] <= MAX_PROBLEMS_PER_KIND:
             rows.append(_problem_row(index, problem))
-    return {"totals": _work_totals_row(index, account), "rows": rows, "counts": counts}
+    tables = [table for group in index.groups(account) for table in (group.jobs, group.functions)]
+    return {"totals": _work_totals_row(index, account), "rows": rows, "counts": counts} | _coverage(tables)
+
+
+def _coverage(tables: Sequence[Table]) -> Row:
+    """Return `counting` while the counts lack results, and the limit `latest` if the lists lack some."""
+    is_counting = any(table.is_counting for table in tables)
+    has_unlisted = is_counting or any(table.results and table.unlisted_states() for table in tables)
+    return {"counting": is_counting, "latest": MAX_LISTED_RESULTS if has_unlisted else None}
 
 
 def list_page(index: WorkIndex, query: Query, now: float) -> Row:
@@ -153,7 +161,8 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
     match query.kind:
         case "queues":
             queues = [group for group in groups if group.is_queue and search in group.name.casefold()]
-            return page(queues, lambda group: _queue_row(group, now))
+            counting = any(group.jobs.is_counting for group in queues)
+            return page(queues, lambda group: _queue_row(group, now)) | {"counting": counting}
         case "unexpiring":
             counts = [(group, count) for group in groups if (count := group.unexpiring_results) > 0]
             counts.sort(key=lambda each: -each[1])
@@ -177,7 +186,7 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             paused = next((group.paused for group, _ in tables if group.has_program), None)
             return _task_page(index, tables, query, JOB_STATES) | {"paused": paused}
         case "functions":
-            tables = [(group, group.functions) for group in groups if group.functions.entries]
+            tables = [(group, group.functions) for group in groups if group.functions.has_work]
             return _task_page(index, tables, query, FUNCTION_STATES)
     raise LocalError(f"cannot list {query.kind[:40]!r}: unknown kind of record").with_code("unknown-report")
 
@@ -230,9 +239,10 @@ def _sorted_task_page(index: WorkIndex, tables: Sequence[tuple[WorkGroup, Table]
 def _task_page(
     index: WorkIndex, tables: Sequence[tuple[WorkGroup, Table]], query: Query, states: Sequence[str]
 ) -> Row:
-    counts = _count_tasks_by_state((table for _, table in tables), states)
+    plain = [table for _, table in tables]
+    summary = {"counts": _count_tasks_by_state(plain, states)} | _coverage(plain)
     if query.sort and query.kind != "runs":
-        return _sorted_task_page(index, tables, query) | {"counts": counts}
+        return _sorted_task_page(index, tables, query) | summary
     rows: list[Row] = []
     total, search = 0, query.search.casefold()
     for group, table in tables:
@@ -244,10 +254,10 @@ def _task_page(
                 matches = [key for key in matches if schedule_of(key) == query.search]
             keys, count = matches[start:stop], len(matches)
         else:
-            keys, count = table.keys(query.state, start, stop), table.count(query.state)
+            keys, count = table.keys(query.state, start, stop), table.count_listed(query.state)
         rows += [_task_row(index, group, table, key) for key in keys]
         total += count
-    return {"rows": rows, "total": total, "counts": counts}
+    return {"rows": rows, "total": total} | summary
 
 
 def _task_row(index: WorkIndex, group: WorkGroup, table: Table, key: str) -> Row:
@@ -303,8 +313,7 @@ def _service_row(index: WorkIndex, group: WorkGroup, now: float) -> Row:
 
 def _schedule_row(found: tuple[WorkGroup, str]) -> Row:
     group, key = found
-    schedule, last = group.schedules[key], group.last_runs.get(key, "")
-    entry = group.jobs.entries.get(last)
+    schedule, last = group.schedules[key], group.last_runs.get(key)
     return {
         "account": group.account,
         "queue": group.name,
@@ -313,5 +322,5 @@ def _schedule_row(found: tuple[WorkGroup, str]) -> Row:
         "cron": f"{schedule.cron} ({schedule.zone})"[:MAX_TEXT_LENGTH],
         "next": _finite_time_or_zero(schedule.due),
         "paused": schedule.paused,
-        "last": None if entry is None else {"name": last, "state": entry.state},
+        "last": None if last is None else {"name": last[0], "state": last[1]},
     }

@@ -147,14 +147,20 @@ class Claimer:
         for runner in self._runners:
             for kind in dict.fromkeys((runner.kind, *runner.follows)):
                 self._followers.setdefault(kind, []).append(runner)
-        self._sweeper = Sweeper(
-            self._store, self._now, lambda: not self._draining and self._clock.is_clock_trustworthy()
-        )
+        self._sweeper = Sweeper(self._store, self._now, self._may_sweep, self._report_unswept)
         self._random = random.Random()  # noqa: S311 - not used for security
 
     @staticmethod
     def _now() -> float:
         return time.time()
+
+    def _may_sweep(self) -> bool:
+        return not self._draining and self._clock.is_clock_trustworthy()
+
+    def _report_unswept(self, place: RecordKey, reason: str) -> None:
+        self.set_waiting_reason(
+            place, WaitingReason(place.kind, self.name, reason, time.time()) if reason else None
+        )
 
     async def run(self) -> None:
         """Claim and run tasks until cancelled."""
@@ -300,8 +306,9 @@ class Claimer:
                     runner.clear_cached_records()
                 async for item in unfinished_work(self._store, self._followers, self._sweeper.on_unread):
                     await pacer.before(item.value, item.version)
-                    # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim exceed
-                    # the queue's limit. The watch delivers it later, after the tasks that were claimed with it.
+                    # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
+                    # exceed the queue's limit. The watch delivers it later, after the tasks that were
+                    # claimed with it.
                     if item.version <= since or not _serializes_claims(item.key):
                         self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:

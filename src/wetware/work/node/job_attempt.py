@@ -121,7 +121,9 @@ class JobAttempt:
         outputs.append(JobOutput(self.number, self.started, *tails, *omitted))
         content = encode_logs(outputs)
         try:
-            await self._claimer.retrying(lambda: self._claimer.quota.admit(self.place.account, {key: content}))
+            await self._claimer.retrying(
+                lambda: self._claimer.quota.admit(self.place.account, {key: content})
+            )
         except LimitError:
             content = encode_logs(outputs, 0)
         return {} if content == before else {key: content}

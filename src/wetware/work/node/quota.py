@@ -60,7 +60,7 @@ class _Usage:
         stored, results: at least the bytes of all its records, and of its results; infinite until measured.
         sizes: the sizes of the latest records, oldest first.
         reserved: the sizes of the journal entries that the watch has not delivered yet.
-        written: the bytes that the watch has delivered.
+        written: the bytes that the watch has delivered since `written_after`, when a measurement began.
         measurements: how often the account was measured.
         measured: the revisions at which the last measurement began and ended.
         measured_at, rests_until: when it ended, and when the next may begin, on the event loop's clock.
@@ -73,6 +73,7 @@ class _Usage:
     reserved: dict[str, int] = field(default_factory=dict)
     measured: tuple[int, int] = (0, 0)
     written: int = 0
+    written_after: int = 0
     measured_at: float = 0.0
     rests_until: float = 0.0
     measuring: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -120,7 +121,7 @@ class WorkQuota:
         if version <= usage.measured[0]:
             return
         growth = size if version <= usage.measured[1] else size - before  # it may have been measured
-        usage.written += size
+        usage.written += size if version > usage.written_after else 0
         usage.stored += growth
         if place.kind in _RESULT_PREFIXES:
             usage.results += growth
@@ -134,15 +135,14 @@ class WorkQuota:
                 return
             await asyncio.sleep(usage.rests_until - loop.time())
             first = await self._store.revision()
-            began, written = loop.time(), usage.written
+            began, usage.written, usage.written_after = loop.time(), 0, first
             try:
                 _, stored = await self._store.measure(prefix)
                 results = stored if stored < usage.quota else await self._measure_results(prefix)
                 last = await self._store.revision()
             finally:  # also if the caller has given up
                 usage.rests_until = loop.time() + REST_FACTOR * (loop.time() - began)
-            meanwhile = usage.written - written
-            usage.stored, usage.results = stored + meanwhile, results + meanwhile
+            usage.stored, usage.results = stored + usage.written, results + usage.written
             usage.measured, usage.measured_at = (first, last), loop.time()
             usage.measurements += 1
 

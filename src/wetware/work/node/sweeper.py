@@ -24,8 +24,8 @@ import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.versions import CURRENT_VERSION
-from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
+from wetware.base.versions import TooNewError
+from wetware.errors import BrokenError, ClosedError, WetwareError
 from wetware.kv.core.transaction import MAX_KEY_BYTES, MAX_PAGE_ITEMS, MAX_TRANSACTION_KEYS, Space
 from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import delete_messages
@@ -47,8 +47,9 @@ from wetware.work.core.records import (
     EXPIRY_PREFIX,
     RecordKey,
     Task,
-    needed_version,
+    check_not_too_new,
 )
+from wetware.work.unfinished import just_before
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -68,6 +69,7 @@ PAGES_PER_HINT: Final = 30
 MAX_SLEEP_SECONDS: Final = 30.0
 """The clock of due times can jump, unlike that of sleeps."""
 RETRY_DELAY_SECONDS: Final = 1.0
+FAILED_PASS_DELAY_SECONDS: Final = 60.0
 LEFTOVER_DELAY_SECONDS: Final = 3600.0
 
 _EXPIRING_KINDS: Final = (EXPIRY_PREFIX, RESULT_PREFIX)
@@ -89,12 +91,16 @@ class _Range:
         after: the last key of the current pass; empty between passes.
         pages: the number of pages that this pass has read.
         turn: when it was last read, as a sequence number.
+        obstacle: why this pass has left an expired result alone, if it has.
+        reported: the obstacle of the previous pass.
     """
 
     due: float = math.inf
     after: str = ""
     pages: int = 0
     turn: int = 0
+    obstacle: str = ""
+    reported: str = ""
 
 
 def _expiry(kind: str, value: bytes) -> float:
@@ -104,7 +110,7 @@ def _expiry(kind: str, value: bytes) -> float:
             due = Task.read(value).due
         else:
             due = FunctionOutcome.read(value).at + RESULT_RETENTION_SECONDS
-    except LocalError:
+    except Exception:  # noqa: BLE001 - one record must not stop the work on all others
         return math.inf
     return math.inf if math.isnan(due) else due
 
@@ -121,14 +127,20 @@ class Sweeper:
         store: the records of work.
         now: returns the time, in seconds since the epoch.
         may_delete: returns False while the node stops, or cannot trust its clock.
+        report: gets a range, and why results in it cannot be deleted; an empty text withdraws that.
     """
 
     def __init__(
-        self, store: InternalRecords, now: Callable[[], float], may_delete: Callable[[], bool]
+        self,
+        store: InternalRecords,
+        now: Callable[[], float],
+        may_delete: Callable[[], bool],
+        report: Callable[[RecordKey, str], None],
     ) -> None:
         self._store = store
         self._now = now
         self._may_delete = may_delete
+        self._report = report
         self._ranges: dict[RecordKey, _Range] = {}
         self._turns: dict[str, int] = {}  # by account
         self._sequence = itertools.count(1)
@@ -156,18 +168,20 @@ class Sweeper:
 
     async def run(self) -> None:
         """Sweep until cancelled."""
-        has_hints = False
         while True:
+            with contextlib.suppress(BrokenError, ClosedError):
+                await self._read_hints()
+                break
+            await asyncio.sleep(RETRY_DELAY_SECONDS)
+        while True:
+            place, pause = await self._next_range(), RETRY_DELAY_SECONDS
             try:
-                if not has_hints:
-                    await self._read_hints()
-                    has_hints = True
-                pause = await self._step(await self._next_range())
+                pause = await self._step(place)
             except BrokenError, ClosedError:
-                pause = RETRY_DELAY_SECONDS
+                pass
             except WetwareError as error:
-                _log.warning("cannot delete expired results for now: %s", error)
-                pause = MAX_SLEEP_SECONDS
+                _log.warning("cannot delete the expired records of %s for now: %s", place, error)
+                self._sweep_by(place, self._now() + FAILED_PASS_DELAY_SECONDS).after = ""
             await asyncio.sleep(pause)
 
     async def _read_hints(self) -> None:
@@ -175,7 +189,7 @@ class Sweeper:
             place = RecordKey.parse(hint.key.removeprefix(HINT_PREFIX))
             if place is not None and place.kind in (*_EXPIRING_KINDS, *_LEFTOVER_KINDS):
                 known = self._sweep_by(place, -math.inf)
-                known.after = f"{place.queue}{place.kind}{hint.value.decode(errors='replace')}"
+                known.after = f"{place.queue}{place.kind}{hint.value.decode(errors='replace') or ' '}"
 
     async def _next_range(self) -> RecordKey:
         """Wait until a range needs to be read, and return the one whose turn it is."""
@@ -197,7 +211,7 @@ class Sweeper:
         """Sweep the next page of a range, and return how long to pause."""
         known, prefix, expires = self._ranges[place], str(place), place.kind in _EXPIRING_KINDS
         if not known.after:  # from here on, `due` collects the time of the next pass
-            known.after, known.due, known.pages = prefix, math.inf, 0
+            known.after, known.due, known.pages, known.obstacle = prefix, math.inf, 0, ""
         items, more, _ = await self._store.page(prefix, known.after, PAGE_ITEMS, values=expires)
         expired = self._expired(place, items) if expires else await self._leftovers(place, items)
         if place.kind == EXPIRY_PREFIX:
@@ -212,6 +226,9 @@ class Sweeper:
         elif not more and known.after != prefix:
             await self._write_hint(prefix, None)
         known.after, known.pages = items[-1].key if more else "", known.pages + 1
+        if not known.after and known.obstacle != known.reported:
+            known.reported = known.obstacle
+            self._report(place, known.obstacle)
         if not known.after and known.due == math.inf:
             del self._ranges[place]
         read = 10 + len(items) + sum(len(item.value) for item in items) // 1000
@@ -240,7 +257,7 @@ class Sweeper:
         for prefix in (place.sibling(RESULT_PREFIX), place.sibling(FUNCTION_PREFIX)):
             last = ""
             while following := [name for name in names if name > last]:
-                after = prefix + max(last, min(following)[:-1])
+                after = prefix + max(last, just_before(min(following)))
                 found, more, _ = await self._store.page(prefix, after, MAX_PAGE_ITEMS // 4, values=False)
                 names -= {item.key.removeprefix(prefix) for item in found}
                 if not more:
@@ -250,9 +267,15 @@ class Sweeper:
 
     async def _delete_jobs(self, expired: Mapping[RecordKey, int]) -> int:
         """Delete the results of jobs, given their expiry records. Return how many this node has deleted."""
-        results = await self._store.get_all(_storable(place.sibling(DONE_PREFIX) for place in expired))
-        too_new = {item.key for item in results if needed_version(item.value) > CURRENT_VERSION}
-        wanted = [place for place in expired if place.sibling(DONE_PREFIX) not in too_new]
+        keys = _storable(place.sibling(DONE_PREFIX) for place in expired)
+        results = {item.key: item for item in await self._store.get_all(keys)}
+        wanted = []
+        for place in expired:
+            try:
+                check_not_too_new(results.get(place.sibling(DONE_PREFIX)))
+                wanted.append(place)
+            except TooNewError as error:
+                self._sweep_by(place, self._now() + FAILED_PASS_DELAY_SECONDS).obstacle = str(error)
         while wanted:
             outcome = await self._store.commit(
                 expect={str(place): expired[place] for place in wanted},
