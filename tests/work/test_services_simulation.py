@@ -273,6 +273,7 @@ def test_update_with_a_fixed_port_takes_a_free_node_or_is_rolled_back(monkeypatc
         nodes, service = start_cluster(random.Random(seed), [], monkeypatch, count, trouble=0.0)
         options = {"serve": "0.0.0.0:80", "max_surge": 1, "drain": drain}
         try:
+            await asyncio.sleep(1)  # a node that is still loading could leave both replicas to another
             await service.run(b"first", replicas=2, **options)
             await asyncio.sleep(120)
             await service.update(b"second", **options)
