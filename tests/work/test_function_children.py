@@ -19,9 +19,8 @@ from wetware.work.core.functions import Function
 from wetware.work.core.records import RecordKey
 from wetware.work.function_children import Parent
 from wetware.work.functions import Functions
-from wetware.work.node import function_turn, turn_children
+from wetware.work.node import function_turn, sweeper, turn_children
 from wetware.work.node.claimer import Claimer
-from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.function_turn import FunctionTurn
 from wetware.work.node.turn_children import TurnChildren
 
@@ -245,11 +244,9 @@ async def test_links_count_only_for_the_function_that_made_them_and_are_swept(
     await functions.cancel("parent")
     await assert_killed(functions, "parent")
     await records.put("child/removed/child", b"")
-    monkeypatch.setattr(
-        FunctionRunner, "_next_sweep", property(lambda _: 0.0, lambda *_: None), raising=False
-    )
+    monkeypatch.setattr(sweeper, "LEFTOVER_DELAY_SECONDS", 0)
     await assert_unaffected(functions, "child")
-    assert await keys(records, "child/") == []
+    await until(lambda: keys(records, "child/"), [].__eq__)
 
 
 @pytest.mark.slow

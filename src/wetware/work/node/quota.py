@@ -44,6 +44,7 @@ __all__ = ["WorkQuota"]
 MAX_KNOWN_SIZES: Final = 1000
 REST_FACTOR: Final = 4
 """After measuring an account, a node waits this many times as long before it measures that account again."""
+MAX_REST_SECONDS: Final = 10.0
 JOURNAL_MEASURE_SECONDS: Final = 60.0
 """How often journals have an account measured. A total that is too high makes functions save too early."""
 
@@ -141,7 +142,7 @@ class WorkQuota:
                 results = stored if stored < usage.quota else await self._measure_results(prefix)
                 last = await self._store.revision()
             finally:  # also if the caller has given up
-                usage.rests_until = loop.time() + REST_FACTOR * (loop.time() - began)
+                usage.rests_until = loop.time() + min(REST_FACTOR * (loop.time() - began), MAX_REST_SECONDS)
             usage.stored, usage.results = stored + usage.written, results + usage.written
             usage.measured, usage.measured_at = (first, last), loop.time()
             usage.measurements += 1
