@@ -236,7 +236,7 @@ async def test_search_for_expired_results_is_paced_and_accounts_take_turns(world
     world.node()
     await asyncio.sleep(4)
     assert reads["items"] < 1500
-    await asyncio.sleep(20)
+    await asyncio.sleep(30)
     assert (stored(world, "work/ada/"), stored(world, "work/bob/")) == (0, 3 * 3000)
 
 
@@ -282,12 +282,12 @@ async def test_only_the_records_of_removed_functions_are_leftovers(world):
     write(world, {f"functions/ended/{name}": None for name in names[::50]})
     write(world, {"functions/function/f0": SUSPENDED})
     world.node()
-    await asyncio.sleep(60)
+    await asyncio.sleep(90)
     assert stored(world, "work/") == 295 * 9
     write(world, {"functions/ended/f1": None})
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(sweeper, "LEFTOVER_DELAY_SECONDS", 100)
-        await asyncio.sleep(160)
+        await asyncio.sleep(190)
     assert stored(world, "work/") == 294 * 9
 
 
@@ -327,7 +327,7 @@ def test_monitor_counts_all_results_but_lists_only_the_latest():
         write(world, {"q/every/s": Timetable(due=2e9).content(), "q/job/a": Job().content()})
         write(world, {"q/done/s 2027-01-01T00:00:00Z": RESULTS["cancelled"]})
         finish_jobs(world, range(500, 503), state="failed")
-        finish_jobs(world, range(99, -1, -1), due=START)
+        finish_jobs(world, range(99, -1, -1))
         async with monitor(world) as seen:
             page = await seen.page(state="done", sort="-name")
             assert page["counts"] == {"waiting": 1, "running": 0, "done": 100, "failed": 3, "cancelled": 1}
@@ -337,8 +337,10 @@ def test_monitor_counts_all_results_but_lists_only_the_latest():
             index = await seen.follower.index()
             problems = {row["title"]: row["target"] for row in overview(index, None, START)["rows"]}
             assert problems["3 jobs failed in q"] == ("queue", "ada", "q")
-            await seen.follower.measure_unexpiring_results("ada")
-            assert (await seen.page("unexpiring"))["rows"][0]["results"] == 4
+            assert (await seen.page("unexpiring"))["rows"][0]["results"] == 104
+            write(world, {"q/use": QueueConfig("1", keep=1e6).content()})
+            await asyncio.sleep(1)
+            assert (await seen.page("unexpiring"))["rows"] == []
             kept = kept_objects(index)
             finish_jobs(world, range(1000, 1100))
             await asyncio.sleep(1)

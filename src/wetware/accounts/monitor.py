@@ -156,8 +156,6 @@ class MonitorServer(Monitor_Server):
                 return self._reply({"rows": [], "total": 0})
             page = await report(InternalRecords(self._store.service), query)
         else:
-            if kind == "unexpiring":
-                await self._work.index_follower.measure_unexpiring_results(query.account)
             page = list_page(await self._work.index_follower.index(), query, time.time())
         return self._reply({**page, "sort": sort} if sort else page)
 

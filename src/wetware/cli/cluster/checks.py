@@ -206,7 +206,8 @@ async def _check_result_expiry(health: ClusterHealth) -> Outcome:
     if not page["rows"]:
         return "ok", "no queue has results without `keep`", ""
     queues = [
-        f"{row['name']} ({row['results']:,}{row['owner'] and ', account '}{row['owner']})"
+        f"{row['name']} ({'not yet counted' if row.get('counting') else format(row['results'], ',')}"
+        f"{row['owner'] and ', account '}{row['owner']})"
         for row in page["rows"]
     ]
     if more := page["total"] - len(queues):

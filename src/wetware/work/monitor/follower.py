@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.internal_records import InternalRecords
-from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX
+from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX
 from wetware.work.monitor.index import LOADED_KINDS, Counters, WorkIndex
 from wetware.work.monitor.recount import Recount
 from wetware.work.pacing import Pacer
@@ -19,7 +19,6 @@ from wetware.work.unfinished import changes_of_work, unfinished_work
 
 if TYPE_CHECKING:
     from wetware.kv.cluster_store import ClusterStore
-    from wetware.work.monitor.index import WorkGroup
 
 __all__ = ["IndexFollower"]
 
@@ -30,7 +29,6 @@ RECORDS_PER_LOOP_ITERATION: Final = 200
 RECOUNT_INTERVAL_SECONDS: Final = 5.0
 RECOUNT_REST_FACTOR: Final = 50
 """After a count, the next one waits at least this many times as long as it took."""
-_CONCURRENT_MEASUREMENTS: Final = 8
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -64,22 +62,6 @@ class IndexFollower:
         if not self._loaded:
             raise BrokenError(self._error)
         return self._index
-
-    async def measure_unexpiring_results(self, account: str | None) -> None:
-        """Update `WorkGroup.unexpiring_results` in the queues of an account, or of all accounts."""
-
-        async def measure(group: WorkGroup) -> None:
-            records = InternalRecords(self._store.service)
-            results, _ = await records.measure(group.prefix + DONE_PREFIX)
-            expiring, _ = await records.measure(group.prefix + EXPIRY_PREFIX) if results else (0, 0)
-            # Results may have expired between the two requests.
-            if 0 < expiring < results:
-                results = min(results, (await records.measure(group.prefix + DONE_PREFIX))[0])
-            group.unexpiring_results = results - expiring
-
-        queues = [group for group in (await self.index()).groups(account) if group.is_queue]
-        for batch in batched(queues, _CONCURRENT_MEASUREMENTS, strict=False):
-            await asyncio.gather(*map(measure, batch))
 
     async def close(self) -> None:
         """Stop watching the key-value store."""

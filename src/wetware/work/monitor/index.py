@@ -222,7 +222,7 @@ class WorkGroup:
         self.jobs = Table(DONE_PREFIX)
         self.functions = Table(RESULT_PREFIX)
         self.attempts: dict[str, bytes] = {}  # of the listed jobs; decoded only for those that are shown
-        self.unexpiring_results = 0  # those without `keep`, when they were last measured
+        self.with_keep = set[str]()  # the kinds of its program records that let results expire
         self.last_activity = 0.0
         self.paused = False
         self.schedules: dict[str, Timetable] = {}
@@ -254,6 +254,11 @@ class WorkGroup:
     def is_queue(self) -> bool:
         """True if this is a job queue."""
         return self.jobs.has_work or bool(self.schedules) or self.has_program
+
+    @property
+    def unexpiring_results(self) -> int:
+        """The number of results that never expire. A queue's `keep` applies to all of its results."""
+        return 0 if self.with_keep else sum(map(self.jobs.count, OUTCOMES))
 
     def table_of(self, kind: str) -> Table:
         """Return the table for a kind of task or result."""
@@ -457,7 +462,10 @@ class WorkIndex:
             if group.paused:  # the pause does not count as a stall
                 group.paused, group.last_activity = False, now
             group.paused = value is not None and QueueConfig.read(value).paused
-        if place.kind == SERVICE_KEY:
+        if place.kind in (QUEUE_CONFIG_KEY, PROGRAM_KEY):
+            has_keep = value is not None and QueueConfig.read(value).keep
+            (group.with_keep.add if has_keep else group.with_keep.discard)(place.kind)
+        elif place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
             valid = service is not None and 0 <= service.copies <= SURGE_SLOT_OFFSET

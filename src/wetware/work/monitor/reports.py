@@ -164,11 +164,13 @@ def list_page(index: WorkIndex, query: Query, now: float) -> Row:
             counting = any(group.jobs.is_counting for group in queues)
             return page(queues, lambda group: _queue_row(group, now)) | {"counting": counting}
         case "unexpiring":
-            counts = [(group, count) for group in groups if (count := group.unexpiring_results) > 0]
-            counts.sort(key=lambda each: -each[1])
-            return page(
-                counts, lambda each: {"account": each[0].account, "name": each[0].name, "results": each[1]}
-            )
+            kept = [
+                each
+                for each in groups
+                if each.unexpiring_results or (each.jobs.is_counting and not each.with_keep)
+            ]
+            kept.sort(key=lambda group: (not group.jobs.is_counting, -group.unexpiring_results))
+            return page(kept, _unexpiring_row)
         case "services" | "classes":
             services = [group for group in groups if group.service and search in group.name.casefold()]
             services = [group for group in services if query.kind == "services" or group.is_actor_class]
@@ -293,6 +295,11 @@ def _queue_row(group: WorkGroup, now: float) -> Row:
         "paused": group.paused,
         "oldest": 0.0 if oldest is None else oldest[0],
     }
+
+
+def _unexpiring_row(group: WorkGroup) -> Row:
+    counts = {"results": group.unexpiring_results, "counting": group.jobs.is_counting}
+    return {"account": group.account, "name": group.name} | counts
 
 
 def _service_row(index: WorkIndex, group: WorkGroup, now: float) -> Row:

@@ -61,7 +61,7 @@ __all__ = ["Sweeper"]
 
 HINT_PREFIX: Final = "sweep/"
 PAGE_ITEMS: Final = 200
-SECONDS_PER_RECORD: Final = 0.01
+SECONDS_PER_RECORD: Final = 0.02
 """The pause for each record that was read. A request counts as ten records, and so do 10 kB."""
 READS_PER_DELETION: Final = 100
 """The reads that a deletion pays for. So a busy queue's results are late by about 1% of its `keep`."""
