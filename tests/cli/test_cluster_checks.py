@@ -25,6 +25,7 @@ from wetware.cluster.core.policy import Grant
 from wetware.cluster.core.versions import VERSION_META_ENTRY
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, LocalError
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.metrics import store_metrics
 from wetware.schema.core_capnp import Session
 
@@ -56,10 +57,12 @@ async def test_queues_whose_results_never_expire_are_named_largest_first(health)
     assert (await CLUSTER_CHECKS["job results"](health))[1].endswith(": many (2), few (1)")
 
 
-async def test_tenant_without_a_list_of_packages_is_reported(tmp_path):
+async def test_tenant_without_a_list_of_packages_is_reported(tmp_path, monkeypatch):
+    monkeypatch.delattr("wetware.kv.embedded.EmbeddedEngine.measure")  # in a large store, that is slow
     entries = {"root": 'grant = "all"', "ada": 'grant = "tenant"', "bob": 'grant = "tenant"\npackages = []'}
     async with tenant_cluster(tmp_path, **entries) as cluster:
         health = ClusterHealth(Fleet((await cluster.login("root")).client, [], 60.0))
+        await InternalRecords(cluster.nodes[0].features.kv.store.service).put("work/a/q/done/a", b"")
         state, found, _ = await CLUSTER_CHECKS["tenant packages"](health)
     assert (state, found) == ("missing", "nodes fetch any package of their index for ada")
 

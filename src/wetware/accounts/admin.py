@@ -110,14 +110,15 @@ class AccountsServer(Accounts_Server):
             return {"reason": str(error)}
         return {"reason": ""}
 
-    async def list(self, *, context: Any) -> Any:
+    async def list(self, *, without_usage: bool, context: Any) -> Any:
         self._require_operator()
-        usage, accounts = await self._usage(""), set(self._policy.accounts)
+        usage, accounts = await self._usage("", exact=not without_usage), set(self._policy.accounts)
         for name, used in usage.items():
             with contextlib.suppress(LocalError):  # the node itself, or a key that only resembles a tenant's
                 accounts.update([PeerId.parse(name)] if any(used.values()) else [])
+        described = [self._describe(each, usage[str(each)]) for each in sorted(accounts, key=str)]
         return {
-            "accounts": [self._describe(each, usage[str(each)]) for each in sorted(accounts, key=str)],
+            "accounts": [each | {"usage": []} for each in described] if without_usage else described,
             "shared_tenants": self._policy.tenants_in_shared_mode(),
         }
 
@@ -145,10 +146,11 @@ class AccountsServer(Accounts_Server):
             ],
         }
 
-    async def _usage(self, prefix: str) -> defaultdict[str, Counter[str]]:
+    async def _usage(self, prefix: str, *, exact: bool = True) -> defaultdict[str, Counter[str]]:
         """Measure the resource usage of each account.
 
-        Pass `ACCOUNT/` as `prefix` to read only one account.
+        Pass `ACCOUNT/` as `prefix` to read only one account. Unless `exact`, the figures only show which
+        accounts have data.
         """
         usage: defaultdict[str, Counter[str]] = defaultdict(Counter)
         for account, count in self._guests.process_counts().items():
@@ -162,13 +164,13 @@ class AccountsServer(Accounts_Server):
             for name, size in (await bucket.usage(prefix.removesuffix("/"))).items():
                 usage[name]["blobs"] = max(usage[name]["blobs"], size)
         service = self._store.service
-        async for name, keys, size in self._measure(RESERVED_PREFIX + WORK_PREFIX, prefix):
+        async for name, keys, size in self._measure(RESERVED_PREFIX + WORK_PREFIX, prefix, exact=exact):
             usage[name]["jobs"] = size - keys * len(RESERVED_PREFIX)
         async for name, keys, _ in self._measure(RESERVED_PREFIX + secret_store.RECORD_PREFIX, prefix):
             usage[name]["secrets"] = keys
         async for name, keys, _ in self._measure(RESERVED_PREFIX + SANDBOX_PREFIX, prefix):
             usage[name]["sandboxes"] = keys
-        async for name, _, size in self._measure(TENANT_PREFIX_ROOT, prefix):
+        async for name, _, size in self._measure(TENANT_PREFIX_ROOT, prefix, exact=exact):
             usage[name]["store"] = size
         async for item in Store(service.internal_handle(_USAGE_RECORD_PREFIX)).items(prefix):
             name, (digits, _, key) = item.key.partition("/")[0], item.value.partition(b" ")
@@ -176,14 +178,19 @@ class AccountsServer(Accounts_Server):
                 usage[name]["store"] += int(digits)
         return usage
 
-    async def _measure(self, root: str, prefix: str) -> AsyncIterator[tuple[str, int, int]]:
+    async def _measure(
+        self, root: str, prefix: str, *, exact: bool = True
+    ) -> AsyncIterator[tuple[str, int, int]]:
         """Yield the accounts with keys below `root + prefix`, each with the result of `Engine.measure`."""
         after = ""
         while items := (await self._store.page(root + prefix, after, 1, values=False))[0]:
             name, slash, _ = items[0].key.removeprefix(root).partition("/")
             after = f"{root}{name}0" if slash else items[0].key  # "0" follows the slash
             if slash:
-                yield name, *await self._store.measure(f"{root}{name}/")
+                yield (
+                    name,
+                    *(await self._store.measure(f"{root}{name}/") if exact else (1, len(items[0].key))),
+                )
 
     async def purge(self, *, id: str, context: Any) -> None:  # noqa: A002 - the schema's name
         self._require_operator()

@@ -6,9 +6,10 @@ interface Accounts {
 
   whoami @0 () -> (account :Account);
 
-  list @1 () -> (accounts :List(Account), sharedTenants :List(Text));
+  list @1 (withoutUsage :Bool) -> (accounts :List(Account), sharedTenants :List(Text));
   # List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
-  # the tenants that may run in shared mode, including the policy's default.
+  # the tenants that may run in shared mode, including the policy's default. `withoutUsage` omits each account's
+  # `usage`, for which the store may have to visit every key.
 
   purge @2 (id :Text) -> ();
   # Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and

@@ -26,6 +26,15 @@ class Accounts_WhoamiResults_Builder(Accounts_WhoamiResults, _rt.StructBuilder):
     init_account: _rt.InitStruct[Account_Builder] = _rt.init("account")
 class Accounts_WhoamiResults_Promise(_rt.PendingCall[Accounts_WhoamiResults]): __slots__ = ()
 
+class Accounts_ListParams(_rt.StructReader, size=(1, 0), id=0x918985f30a62b937):
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Accounts_ListParams_Builder"
+    without_usage: _rt.Bool = _rt.at(0)
+    @staticmethod
+    def new(**fields: _rt.Unpack[Accounts_ListParams_Fields]) -> Accounts_ListParams_Builder:
+        return _rt.new_message(Accounts_ListParams_Builder, fields)
+class Accounts_ListParams_Builder(Accounts_ListParams, _rt.StructBuilder): __slots__ = ()
+
 class Accounts_ListResults(_rt.StructReader, size=(0, 2), id=0x9a6b6f538313560c):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Accounts_ListResults_Builder"
@@ -128,7 +137,7 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     __slots__ = ()
     WhoamiParams: _rt.TypeAlias = "_rt.Empty"
     WhoamiResults: _rt.TypeAlias = "Accounts_WhoamiResults"
-    ListParams: _rt.TypeAlias = "_rt.Empty"
+    ListParams: _rt.TypeAlias = "Accounts_ListParams"
     ListResults: _rt.TypeAlias = "Accounts_ListResults"
     PurgeParams: _rt.TypeAlias = "Accounts_PurgeParams"
     PurgeResults: _rt.TypeAlias = "_rt.Empty"
@@ -144,9 +153,10 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     @_rt.method(0)
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
     @_rt.method(1)
-    def list(self) -> Accounts_ListResults_Promise:
+    def list(self, **params: _rt.Unpack[Accounts_ListParams_Fields]) -> Accounts_ListResults_Promise:
         """List the accounts that the policy names or that have processes or data, sorted by id. `sharedTenants` names
-        the tenants that may run in shared mode, including the policy's default.
+        the tenants that may run in shared mode, including the policy's default. `withoutUsage` omits each account's
+        `usage`, for which the store may have to visit every key.
         """
         ...
     @_rt.method(2)
@@ -181,7 +191,7 @@ class Accounts_Server(_rt.Server, client=Accounts):
     ) -> _rt.Returns[Accounts_WhoamiResults, Accounts_WhoamiResults_Fields]: ...
     @_rt.abstractmethod
     async def list(
-        self, *, context: _rt.CallContext,
+        self, *, without_usage: bool, context: _rt.CallContext,
     ) -> _rt.Returns[Accounts_ListResults, Accounts_ListResults_Fields]: ...
     @_rt.abstractmethod
     async def purge(
@@ -380,6 +390,9 @@ class Account_Promise(_rt.PendingCall[Account]): __slots__ = ()
 if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     Accounts_WhoamiResults_Fields = _rt.TypedDict("Accounts_WhoamiResults_Fields", {
         "account": "Account | Account_Fields",
+    }, total=False)
+    Accounts_ListParams_Fields = _rt.TypedDict("Accounts_ListParams_Fields", {
+        "without_usage": "bool",
     }, total=False)
     Accounts_ListResults_Fields = _rt.TypedDict("Accounts_ListResults_Fields", {
         "accounts": "_rt.Iterable[Account | Account_Fields]", "shared_tenants": "_rt.Iterable[str]",
