@@ -156,7 +156,8 @@ async def _check_for_stuck_work(health: ClusterHealth) -> Outcome:
             stuck.append(f"{title} ({each['detail']})")
         else:
             others.append(title)
-    found = "; ".join([*(stuck or ["nothing is stuck"]), *others])
+    counting = ["the node is still counting failed jobs and functions"] if overview.get("counting") else []
+    found = "; ".join([*(stuck or ["nothing is stuck"]), *others, *counting])
     return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 
@@ -219,7 +220,8 @@ async def _check_result_expiry(health: ClusterHealth) -> Outcome:
     if not page["rows"]:
         return "ok", "no queue has results without `keep`", ""
     queues = [
-        f"{row['name']} ({row['results']:,}{row['owner'] and ', account '}{row['owner']})"
+        f"{row['name']} ({'not yet counted' if row.get('counting') else format(row['results'], ',')}"
+        f"{row['owner'] and ', account '}{row['owner']})"
         for row in page["rows"]
     ]
     if more := page["total"] - len(queues):
