@@ -277,7 +277,7 @@ def probes(bob, ada):
         add("Lease.end", BLIND, lambda s=store: s.lease(seconds=5).lease.end())
         for key in keys:
             add("Lease.check", BLIND, lambda s=store, k=key: s.lease(seconds=5).lease.check(key=k))
-        for method in ("recover", "status", "remove_member"):
+        for method in ("recover", "status", "remove_member", "measure", "list_back"):
             add(f"Store.{method}", REFUSED, lambda s=store, m=method: getattr(s, m)())
 
     add("Secrets.list", lambda r: not r.names, bob.secrets.list)

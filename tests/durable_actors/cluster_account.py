@@ -48,6 +48,19 @@ class Account:
         self.is_in_order &= number == self.received.get(sender, 0) + 1
         self.received[sender] = number
 
+    async def move(self, source, target):
+        """Transfer between two rows. An empty one is deleted."""
+        for row, amount in (source, -1), (target, 1):
+            if balance := await keyed.rows.get((row,), 0) + amount:
+                keyed.rows.put((row,), balance)
+            else:
+                keyed.rows.delete((row,))
+
+    @keyed.read_only
+    async def sums_of_rows(self, count):
+        one_by_one = sum([await keyed.rows.get((row,), 0) for row in range(count)])
+        return [one_by_one, sum([balance async for _, balance in keyed.rows.scan(reverse=True)])]
+
     def set_alarm(self):
         self.alarms_set += 1
         keyed.send(self.ring, delay=0.5)

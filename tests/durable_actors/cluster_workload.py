@@ -121,7 +121,7 @@ class Workload:
     @contextlib.asynccontextmanager
     async def running(self, *, with_slow_turns=False):
         """Make calls during the block, and check their effects afterwards."""
-        steps = [self._use_hot_key, self._use_cold_key, self._use_bank]
+        steps = [self._use_hot_key, self._use_cold_key, self._use_bank, self._use_rows]
         steps += [self._work] * with_slow_turns
         async with asyncio.TaskGroup() as tasks:
             watchers = [
@@ -190,6 +190,12 @@ class Workload:
             self._unknown[is_alarm] += 1
             raise
         self._acknowledged[is_alarm] += 1
+
+    async def _use_rows(self, accounts):
+        if self._chance.random() < 0.6:
+            await accounts["rows"].move(*self._chance.sample(range(5), 2))
+        else:
+            assert await accounts["rows"].sums_of_rows(5) == [0, 0]
 
     async def _work(self, accounts):
         name = next(self._names)

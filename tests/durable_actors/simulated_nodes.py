@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import contextvars
+import random
+from collections import Counter
 from types import SimpleNamespace
 
 from simulated_ledger import LISTED_FIELDS, Intent, intended
@@ -131,6 +133,13 @@ def job_attempt(node, claim):
     return Attempt(node.caller, node.host.records, [KEYS.name], digest_of(claim.record, claim.run))
 
 
+def rows_of(state):
+    """Return the rows that belong to a state: seven units, divided among some of six rows."""
+    chance = random.Random(state)
+    units = Counter(chance.choices(chance.sample("abcdef", 3), k=7)) if state else {}
+    return {row: b"%d" % count for row, count in units.items()}
+
+
 class Methods:
     """The pool of a replica. Two runs of one call differ in duration, effects and success."""
 
@@ -144,7 +153,32 @@ class Methods:
 
     async def run(self, turn):
         calls = turn_calls(self._node, turn)
-        return calls.with_awaited(await self._run(turn, calls))
+        if not self._world.has_rows:
+            return calls.with_awaited(await self._run(turn, calls))
+        with contextlib.suppress(WetwareError):  # as a method may
+            await self._check_rows(turn)
+        outcome = await self._run(turn, calls)
+        if outcome.state:
+            old, new = rows_of(turn.seen.state), rows_of(outcome.state)
+            rows = {row: new.get(row, b"") for row in old | new if old.get(row) != new.get(row)}
+            outcome = outcome._replace(rows=rows)
+        return calls.with_awaited(outcome)
+
+    async def _check_rows(self, turn):
+        """Read the rows slowly, so that other turns commit meanwhile."""
+        chance, ledger, rows = self._chance, self._world.ledger, turn.rows
+        expected, found, after, reverse = rows_of(turn.seen.state), {}, "", chance.random() < 0.5
+        while rows is not None:
+            await asyncio.sleep(chance.uniform(0, 0.6 if turn.is_read_only else 0.02))
+            row = chance.choice("abcdef")
+            ledger.require(await rows.get(row) == expected.get(row, b""), 10, f"row {row} is torn")
+            page, after = await rows.scan("", after, 2, reverse=reverse)
+            ledger.require(not page.keys() & found.keys(), 10, f"{page} repeats a row")
+            found |= page
+            ledger.counts["corrected read"] += bool(rows._view.replaced)
+            if not after:
+                break
+        ledger.require(found == expected, 10, f"{turn.seen.state} has the rows {found}, not {expected}")
 
     async def _run(self, turn, calls):
         request, seen, is_read_only, _ = turn

@@ -7,12 +7,12 @@ from collections import Counter
 
 import virtual_time
 from simulated_ledger import Ledger
-from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode, job_attempt
+from simulated_nodes import KEYS, START_TIME, Network, SimulatedNode, job_attempt, rows_of
 from simulated_store import SimulatedStore
 
 from wetware.base.guest_protocol.attempts import WITHHELD
 from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
-from wetware.durable_actors.core.records import ClassRecord, Receipt, account_prefix, digest_of, split
+from wetware.durable_actors.core.records import ClassRecord, Head, Receipt, account_prefix, digest_of, split
 from wetware.durable_actors.core.turn import DELETE_METHOD, RECEIPT_SECONDS, Origin, Request
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, WetwareError
 from wetware.kv.core.transaction import Lease, Transaction
@@ -30,11 +30,12 @@ MAX_CLOCK_ERROR_SECONDS = 1000
 MAX_DELAY_SECONDS = 3 * RECEIPT_SECONDS
 
 
-def simulate(seed, *, is_planned=False):
+def simulate(seed, *, is_planned=False, has_rows=False):
     """Return the ledger of one history. With `is_planned`, the replicas change, but nothing fails."""
 
     async def main():
         world = World(random.Random(seed), is_planned=is_planned)
+        world.has_rows = has_rows
         await world.run()
         return world.ledger
 
@@ -57,6 +58,7 @@ class World:
         self.keys = ["a", "b", "c", "d"][: chance.randint(2, 4)]
         self.key_of = {}
         self.is_upgraded = True
+        self.has_rows = False
         self.runs = Counter()
         self.failure_rate = chance.choice([0.05, 0.15, 0.4])
         self.has_events = chance.random() < 0.7  # a key without events leaves no record when it is deleted
@@ -169,6 +171,9 @@ class World:
         for key in self.keys:
             kept = ledger.last_event[key] - ledger.first_event[key] + 1
             ledger.require(len(ledger.stored_under(KEYS.events(key))) == kept, 8, f"events of {key} stay")
+            head = ledger.stored(KEYS.head(key))
+            rows = rows_of(split(Head, head.value)[1] if head and self.has_rows else b"")
+            ledger.require(len(ledger.stored_under(KEYS.rows(key))) == len(rows), 10, f"rows of {key} stay")
         for node in self.nodes.values():
             is_busy = node.host.waiting or any(each.turns for each in node.host.replicas.values())
             ledger.require(not is_busy, 8, f"{node.name} still has calls")

@@ -10,6 +10,7 @@
 8. After healing, every call ends, and receipts and locks drain.
 9. A retried job or message makes no change twice, even with other arguments or through other keys. A job gets
    no stale reply after its last change.
+10. Each run of a method reads the rows that belong to its state. Those of deleted keys go.
 """
 
 from collections import Counter
@@ -22,12 +23,17 @@ from wetware.durable_actors.caller import OUTAGE_SECONDS, Caller
 from wetware.durable_actors.core import routing, turn
 from wetware.durable_actors.core.records import Message
 from wetware.durable_actors.core.retry import Retry
+from wetware.durable_actors.core.row_view import RowView
 from wetware.durable_actors.node import class_host, mail_follower, sweeper
 
 pytestmark = [pytest.mark.interpreted, pytest.mark.search]
 MAX_SEEDS_TO_FIND_A_VIOLATION = 400
 RECEIPT_FOR = turn._receipt_for
 RESPONSE_TO = Caller.response_to
+
+
+def forget_replaced_rows(view, expected, version, _replaced, on_commit=RowView.on_commit):
+    on_commit(view, expected, version, {})
 
 
 @pytest.mark.seeds(range(2000), quick=12)
@@ -46,6 +52,19 @@ def test_invariants_hold_if_nodes_read_alarms_only_when_they_are_near(seed, monk
     monkeypatch.setattr(mail_follower, "HOLD_SECONDS", 2.0)
     monkeypatch.setattr(mail_follower, "SAVE_SECONDS", 1.0)
     assert simulate(seed).violations == []
+
+
+@pytest.mark.seeds(range(1000), quick=6)
+def test_rows_are_never_torn(seed):
+    assert simulate(seed, has_rows=True).violations == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("change", [("covers", lambda *_: True), ("on_commit", forget_replaced_rows)])
+def test_rows_are_torn_without_a_safeguard(change, monkeypatch):
+    monkeypatch.setattr(RowView, *change)
+    histories = (simulate(seed, has_rows=True) for seed in range(MAX_SEEDS_TO_FIND_A_VIOLATION))
+    assert any(invariant == 10 for each in histories for invariant, _ in each.violations)
 
 
 def test_same_seed_gives_the_same_history():

@@ -288,3 +288,52 @@ async def test_call_fails_if_its_process_never_finishes_starting():
     with pytest.raises(LimitError, match="has not loaded its class"):
         await asyncio.wait_for(pool.run(turn), 3600)
     await pool.close()
+
+
+def with_rows(name, *rows):
+    return Outcome(Reply(), name.encode(), rows=dict.fromkeys(rows, name.encode()))
+
+
+def stored_rows(script):
+    return [(item.key[-1], item.value) for item in script.world.ledger.stored_under(KEYS.rows("a"))]
+
+
+@in_virtual_time
+async def test_turn_that_has_found_no_key_does_not_inherit_the_rows_of_a_life_in_between():
+    script = Script()
+    script.route(script.x, script.x)
+    script.route(script.y, script.y)
+    script.outcomes = {"slow": with_rows("slow", "x"), "create": with_rows("create", "y")}
+    slow = await script.start(script.x, "slow")
+    await call(script.y, "create")
+    await call(script.y, "delete", method="__delete__")
+    script.gates["slow"].set()
+    assert (await slow).status is Status.DONE
+    await script.y.sweep()
+    assert stored_rows(script) == [("x", b"slow")]
+
+
+@pytest.mark.parametrize("is_swept_meanwhile", [False, True])
+@in_virtual_time
+async def test_slow_sweep_spares_the_rows_of_a_key_that_was_created_again(is_swept_meanwhile, monkeypatch):
+    script = Script()
+    script.route(script.x, script.x)
+    script.route(script.y, script.y)
+    script.outcomes = {"slow": with_rows("slow", "x"), "create": with_rows("create", "x")}
+    slow = await script.start(script.x, "slow")  # it has read the same revision as the next call
+    await call(script.y, "create")
+    await call(script.y, "delete", method="__delete__")
+    records = script.y.host.records
+    delete = records.delete
+
+    async def delete_late(keys, expect):
+        if any("/row/" in key for key in keys):
+            if is_swept_meanwhile:
+                await script.x.sweep()
+            script.gates["slow"].set()
+            assert (await slow).status is Status.DONE
+        return await delete(keys, expect)
+
+    monkeypatch.setattr(records, "delete", delete_late)
+    await script.y.sweep()
+    assert stored_rows(script) == [("x", b"slow")]

@@ -7,11 +7,16 @@ import bank
 import batcher
 import chat_rooms
 import counter
+import leaderboard
 import pytest
 import rate_limiter
+import tenant_table
+import webhook
 from guests_fixtures import PYTHON_GUESTS
+from postgres_server import NEEDS_POSTGRES
 from waiting import until
 
+import wetware
 from wetware.testing.cluster import LocalCluster
 
 pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
@@ -46,3 +51,16 @@ async def test_examples_print_their_results_and_survive_the_loss_of_each_node(tm
         assert await actors["Account"]["ada"].read() == 37
         await lines.aclose()
         await batches.aclose()
+
+
+@pytest.mark.parametrize("engine", ["embedded", pytest.param("postgres", marks=NEEDS_POSTGRES)])
+async def test_examples_with_rows_print_their_results(tmp_path, capsys, engine, request):
+    store = {"store": request.getfixturevalue("postgres_address")} if engine == "postgres" else {}
+    async with wetware.Node(data=tmp_path, **store) as node:
+        for example in leaderboard, webhook, tenant_table:
+            await example.main(node)
+    assert capsys.readouterr().out.splitlines() == [
+        "[('ada', 70), ('bob', 50)]",
+        *("['accepted', 'accepted', 'duplicate']", "duplicate 500"),
+        "[(3, 'invoice', True), (2, 'login', True)] [(1, 'printer', False)] []",
+    ]

@@ -119,9 +119,9 @@ class SimulatedNode:
         return self.world.identity
 
     def __getattr__(self, name):
-        async def call(*arguments):  # a method of the store
+        async def call(*arguments, **options):  # a method of the store
             await self.world.delay()
-            result = await getattr(self.world.store, name)(*arguments)
+            result = await getattr(self.world.store, name)(*arguments, **options)
             self.world.check()
             await self.world.delay()
             return result

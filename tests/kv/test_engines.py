@@ -169,3 +169,18 @@ async def test_engine_watches_several_prefixes_and_measures_without_values(store
         await store.capability.measure(prefix="")
     with pytest.raises(RemoteError, match="only the cluster's nodes"):
         await store.capability.watch(only=["a"])
+
+
+@pytest.mark.slow
+async def test_engine_pages_backwards(store, engine):
+    keys = [f"r/{number:02}" for number in range(40)] + ["r/é", "r/\U0010ffff", "r/\U0010ffffz"]
+    await store.commit(put=dict.fromkeys(["r", "r0", *keys], "x"))
+    for key in keys[:4]:
+        await store.put(key, bytes(600_000))
+    found, more = [], True
+    while more:
+        items, more = await engine.page_back("r/", found[-1] if found else "", 20)
+        found += [item.key for item in items]
+    assert found == keys[::-1]
+    assert [item.key for item in (await engine.page_back("r/", "s", 1))[0]] == keys[-1:]
+    assert await engine.page_back("r/", "a", 5) == await engine.page_back("none", "", 5) == ([], False)

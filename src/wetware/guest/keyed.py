@@ -5,8 +5,8 @@
             self.items.append(item)
             keyed.send(self.flush, delay="10s", name="flush")
 
-A call's rows, messages, events and deletion are committed together with its state. If the method raises, none of
-them takes place.
+A call's rows, messages, events and deletion are committed together with its state. If the method raises,
+none of them takes place.
 """
 
 from __future__ import annotations

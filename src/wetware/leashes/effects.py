@@ -46,6 +46,7 @@ EFFECTS: Final = {
         "call events create purge names keys messages settle restart>settle release "
         "report>names,keys,messages"
     ),
+    "actors:Rows": "get scan",
     "actors:Turns": "run",
     "backup:Backups": "snapshot restore retain",
     "backup:Restore": "write addBlob commit",
@@ -128,7 +129,10 @@ EFFECTS: Final = {
     "store:Member": (
         "copy store raft join alive named keep forget backups compare report remove withdraw dial revoked"
     ),
-    "store:Store": "get list=watch>get commit lease recover status removeMember narrow* remake*",
+    "store:Store": (
+        "get list=watch>get commit lease recover status removeMember narrow* remake* "
+        "measure>list listBack>list"
+    ),
     "tcp:Connection,ByteSource": "pull write end",
     "tcp:Dialer": "connect narrowed*",
     "tcp:Revoker": "revoke",

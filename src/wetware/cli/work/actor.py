@@ -177,7 +177,7 @@ def keys(*, name: str, **options: Unpack[ClientOptions]) -> Report:
 @client_options
 @json_option
 def show(*, name: str, key: str, **options: Unpack[ClientOptions]) -> Report:
-    """Show the attributes and first rows of KEY. A process of CLASS decodes them, so it must be registered."""
+    """Show KEY's attributes and first rows. A process of CLASS decodes them, so it must be registered."""
 
     async def fetch(found: ActorClass) -> dict[str, str]:
         try:

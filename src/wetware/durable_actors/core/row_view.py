@@ -56,5 +56,5 @@ class RowView:
                 self._version = version
 
     def covers(self, version: int) -> bool:
-        """Return whether it can correct a read, after which the head had this version, or 0 if it was gone."""
+        """Return whether it can correct a read, after which the head had this version; 0 if it was gone."""
         return 0 < version <= (self._version or 0)

@@ -67,8 +67,8 @@ class Effects:
         """Raise `RefusedEffectError` if one more message, cancellation, event or row would be too many."""
         if len(self.messages) + len(self.cancelled) + len(self.events) + len(self.rows) >= MAX_EFFECTS:
             raise RefusedEffectError(
-                f"a call can send, cancel, emit and change rows at most {MAX_EFFECTS} times: put several items "
-                "into one event or row, or send a message to this key that continues the work"
+                f"a call can send, cancel, emit and change rows at most {MAX_EFFECTS} times: put several "
+                "items into one event or row, or send a message to this key that continues the work"
             )
 
 

@@ -254,7 +254,7 @@ class _TurnServer(Turns_Server):
             warn(
                 f"the state of {self._kind.__name__}[{turn.key!r}] has {size} bytes, which each call loads "
                 f"and saves, and calls fail beyond {MAX_STATE_BYTES}: keep "
-                f"self.{self._format.largest_attribute(turn.actor)} in `keyed.rows`, in events, or in more keys"
+                f"self.{self._format.largest_attribute(turn.actor)} in `keyed.rows`, or in more keys"
             )
 
 

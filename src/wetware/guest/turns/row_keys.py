@@ -80,7 +80,7 @@ def decode_row_key(encoded: str) -> RowKey:
 
 def _decode_part(part: str) -> str | bytes | int:
     if part[0] == _INTEGER:
-        digits, number = ord(part[1]) - _ZERO_DIGITS, int(part[2:], 16)
+        digits, number = ord(part[1]) - _ZERO_DIGITS, int(part[2:], 16)  # noqa: FURB166 - no 0x
         return number if digits > 0 else number - (1 << -4 * digits)
     text = _ESCAPE.sub(lambda found: chr(ord(found[1]) - 1), part[1:]) if "\1" in part else part[1:]
     return text.encode("latin-1") if part[0] == _BYTES else text

@@ -72,7 +72,7 @@ class Rows:
             reverse: Whether to start with the last key.
         """
         turn = running_turn("rows.scan")
-        if limit is not None and (not isinstance(limit, int) or limit < 0):
+        if limit is not None and (type(limit) is not int or limit < 0):
             raise RefusedEffectError(f"invalid limit {limit!r:.60}: use a number of rows, from 0")
         if prefix is not None and after is not None and isinstance(prefix, str) != isinstance(after, str):
             raise RefusedEffectError(f"{after!r:.80} cannot follow {prefix!r:.80}: pass a row's whole key")
